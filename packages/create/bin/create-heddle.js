@@ -22,14 +22,15 @@ function checkNode() {
   throw new Error(`Heddle does not run on Node ${process.versions.node}; install Node 24.6 or later, or Node 22 from 22.22 on`)
 }
 
-function checkFolder(folder) {
+function checkFolder(folder, files, foreignEntry) {
   if (!existsSync(folder)) return
   if (!statSync(folder).isDirectory()) throw new Error(`${folder} is a file; name a new or empty folder`)
-  if (readdirSync(folder).some((name) => name !== '.git')) throw new Error(`${folder} is not empty; name a new or empty folder`)
+  const isInTheWay = (entry) => entry.name in files || !foreignEntry.test(entry.isDirectory() ? `${entry.name}/` : entry.name)
+  if (readdirSync(folder, { withFileTypes: true }).some(isInTheWay))
+    throw new Error(`${folder} is not empty; name a new or empty folder`)
 }
 
-function writeStarter(folder) {
-  const files = JSON.parse(readFileSync(new URL('../dist/starter.json', import.meta.url), 'utf8'))[manager]
+function writeStarter(folder, files) {
   try {
     for (const [path, text] of Object.entries(files)) {
       mkdirSync(dirname(join(folder, path)), { recursive: true })
@@ -49,8 +50,9 @@ function create(args) {
   if (args.length > 1 || given.startsWith('-'))
     throw new Error(`expected one folder and no options; put a name with spaces in quotes\n${USAGE}`)
   const folder = resolve(given)
-  checkFolder(folder)
-  writeStarter(folder)
+  const starter = JSON.parse(readFileSync(new URL('../dist/starter.json', import.meta.url), 'utf8'))
+  checkFolder(folder, starter[manager], new RegExp(starter.foreignEntry))
+  writeStarter(folder, starter[manager])
   process.stderr.write(`create-heddle: installing the project with ${manager}\n`)
   // Package managers are batch files on Windows, which only a shell can start.
   if (spawnSync(INSTALL[manager], { cwd: folder, shell: true, stdio: 'inherit' }).status !== 0)

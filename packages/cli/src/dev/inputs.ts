@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, extname, isAbsolute, join, relative, resolve, sep } from 'node:path'
-import { declaredModule } from '@heddle/sdk/host'
+import { declaredModule, isForeignEntry } from '@heddle/sdk/host'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { isWithin } from '../is-within.ts'
 import { MAX_HASHED_INPUT_BYTES } from '../limits.ts'
@@ -13,7 +13,8 @@ import { readManifest } from '../packages/manifest.ts'
 import type { ChaincodeProject } from './project.ts'
 
 /** The names of what package managers, builds and editors write. */
-export const IGNORED = /^(node_modules|dist|coverage|\..*)$|~$/
+export const isIgnoredName = (name: string): boolean =>
+  /^(node_modules|dist|coverage)$/.test(name) || isForeignEntry({ name, isDirectory: () => false })
 
 const SCRIPT = /\.[cm]?[jt]sx?$/
 const IMPORT = /\b(?:from|import|require)\s*\(?\s*(['"`])([^\n'"`$]+)\1/g
@@ -180,7 +181,7 @@ function filesIn(folder: string, isSkipped = (_path: string) => false): string[]
   try {
     return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
       const path = join(folder, entry.name)
-      if (IGNORED.test(entry.name) || isSkipped(path)) return []
+      if (isIgnoredName(entry.name) || isSkipped(path)) return []
       return entry.isDirectory() ? filesIn(path, isSkipped) : isFile(path) ? path : []
     })
   } catch {

@@ -1,5 +1,6 @@
-import { copyFile, cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises'
+import { copyFile, cp, mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { listFolder } from '@heddle/sdk/host'
 import { REGISTRAR_USER, type TestOrganization, USER } from './test-network.ts'
 
 /**
@@ -17,7 +18,7 @@ export async function writeTutorialFiles(folder: string, organization: TestOrgan
     await copyFile(join(folder, 'tlsca', tlsRoot), join(msp, 'tlscacerts', tlsRoot))
     await copyFile(join(msp, 'signcerts', 'cert.pem'), join(msp, 'signcerts', `${name}-cert.pem`))
     // The key is renamed, not copied, because scripts expect `keystore/*` to match one file.
-    const [key, ...others] = await readdir(join(msp, 'keystore'))
+    const [key, ...others] = await listFolder(join(msp, 'keystore'))
     if (others.length === 0) await rename(join(msp, 'keystore', key!), join(msp, 'keystore', 'priv_sk'))
   }
   await Promise.all([

@@ -5,7 +5,7 @@ import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { isWithin } from '../is-within.ts'
 import { MAX_WATCH_DELAY_MS, WATCH_DEBOUNCE_MS, WATCH_POLL_INTERVAL_MS } from '../limits.ts'
 import { collectionsFile } from './deployment.ts'
-import { digestOf, IGNORED, inputsOf } from './inputs.ts'
+import { digestOf, inputsOf, isIgnoredName } from './inputs.ts'
 import type { ChaincodeProject } from './project.ts'
 
 /**
@@ -87,7 +87,7 @@ export function watchSources(
   const follow = (path: string): void => {
     try {
       const watcher = watch(path, (event, name) => {
-        if (name === null || IGNORED.test(name) || isIgnored(join(path, name)) || isOwnOutput(join(path, name))) return
+        if (name === null || isIgnoredName(name) || isIgnored(join(path, name)) || isOwnOutput(join(path, name))) return
         // The entry was created, removed or replaced, so any existing watcher may be stale.
         if (event === 'rename') {
           forget(join(path, name))
@@ -103,7 +103,8 @@ export function watchSources(
       watcher.on('error', () => forget(path))
       watchers.set(path, watcher)
       for (const entry of readdirSync(path, { withFileTypes: true }))
-        if (entry.isDirectory() && !IGNORED.test(entry.name) && !isIgnored(join(path, entry.name))) follow(join(path, entry.name))
+        if (entry.isDirectory() && !isIgnoredName(entry.name) && !isIgnored(join(path, entry.name)))
+          follow(join(path, entry.name))
     } catch (error) {
       forget(path)
       if (!IGNORED_ERRORS.includes((error as NodeJS.ErrnoException).code ?? '')) throw error

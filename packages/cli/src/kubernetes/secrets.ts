@@ -1,8 +1,8 @@
 // What a pod gets in Secrets: its own keys, and the files and variables that its process reads.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { basename, join, posix, resolve } from 'node:path'
-import { DataFolder, organizationPath, readTlsPair } from '@heddle/sdk/host'
+import { DataFolder, listFolderSync, organizationPath, readTlsPair } from '@heddle/sdk/host'
 import { type Project, WORKING_FOLDER } from '../compose/project.ts'
 import { withoutCredentials } from '../credentials.ts'
 import { CommandError } from '../errors.ts'
@@ -18,8 +18,8 @@ export const POD_DATA = '/data'
 export function filesBelow(folder: string, isWanted: (path: string) => boolean = () => true, at = ''): Files {
   if (!existsSync(join(folder, at))) return new Map()
   if (!statSync(join(folder, at)).isDirectory()) return new Map(isWanted(at) ? [[at, readFileSync(join(folder, at))]] : [])
-  const names = readdirSync(join(folder, at)).filter((name) => !name.startsWith('.') && name !== 'node_modules')
-  return new Map(names.sort().flatMap((name) => [...filesBelow(folder, isWanted, posix.join(at, name))]))
+  const names = listFolderSync(join(folder, at)).filter((name) => name !== 'node_modules')
+  return new Map(names.flatMap((name) => [...filesBelow(folder, isWanted, posix.join(at, name))]))
 }
 
 /** Returns the folders of a node's keys, by their purpose. */

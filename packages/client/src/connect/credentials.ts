@@ -1,9 +1,10 @@
 import { type KeyObject, sign } from 'node:crypto'
-import { readdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { IdentityProvider } from '@heddle/api'
 import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
 import { decodePem } from '@heddle/api/internal/files/text'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 import { toLowS } from '@heddle/api/internal/model/der-signature'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
@@ -104,13 +105,13 @@ export function checkPath(option: string, path: string): void {
     throw new ConnectError('CONNECT_BAD_ARGUMENT', `${option}: expected a path, not the content of a file`)
 }
 
-/** Returns the paths in a folder in order, without hidden ones. A missing folder has none. */
+/** Returns the paths in a folder in order, without foreign entries such as `.DS_Store`. A missing folder has none. */
 export async function filesIn(folder: string): Promise<string[]> {
-  const names = await readdir(folder).catch((cause) => {
+  const names = await listFolder(folder).catch((cause) => {
     if (cause.code === 'ENOENT') return []
     throw new ConnectError('CONNECT_NO_IDENTITY', `${folder} cannot be read (${cause.code})`, { folder }, { cause })
   })
-  return names.sort().flatMap((name) => (name.startsWith('.') ? [] : join(folder, name)))
+  return names.map((name) => join(folder, name))
 }
 
 export function emptyFolder(folder: string, user: string | undefined): ConnectError {

@@ -2,7 +2,7 @@
 // core/transientstore in Fabric 2 and 3.
 
 import { constants, existsSync } from 'node:fs'
-import { chmod, copyFile, mkdtemp, readdir, readFile, stat } from 'node:fs/promises'
+import { chmod, copyFile, mkdtemp, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Block } from '@heddle/api/ledger'
 import {
@@ -17,7 +17,7 @@ import {
 } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import type { BlockWriteSet } from '@heddle/core'
-import { type LedgerSource, openLedgerFolder } from '@heddle/sdk/host'
+import { type LedgerSource, listFolder, openLedgerFolder } from '@heddle/sdk/host'
 import { ClassicLevel } from 'classic-level'
 import { writeSetsIn } from '../bridge/fabric-node.ts'
 import { lengthDelimited } from '../services/length-delimited.ts'
@@ -39,7 +39,7 @@ export class FabricStore implements AsyncDisposable {
     const copy = await mkdtemp(join(scratch, 'store-'))
     try {
       // Links would not do: LevelDB overwrites a table that a killed node has left unfinished.
-      for (const name of await readdir(folder))
+      for (const name of await listFolder(folder))
         if (/^(CURRENT|MANIFEST-\d+|\d+\.(log|ldb|sst))$/.test(name)) {
           await copyFile(join(folder, name), join(copy, name), constants.COPYFILE_FICLONE)
           await chmod(join(copy, name), 0o600)
@@ -81,9 +81,9 @@ export class FabricStore implements AsyncDisposable {
 
 /** Returns the names of a node's channels. */
 export async function channelsIn(blocks: string): Promise<string[]> {
-  const names = await readdir(join(blocks, 'chains')).catch(() => [])
+  const names = await listFolder(join(blocks, 'chains')).catch(() => [])
   if (names.length === 0) throw badSource(`${blocks} has no ledger; a node without channels needs no import`)
-  return names.sort()
+  return names
 }
 
 /** Returns the number of blocks that the node had written completely, according to its index. */
@@ -157,7 +157,7 @@ function numberAt(key: Buffer, offset: number): number {
 /** Yields the chaincode packages that are installed on a peer. */
 export async function* packagesIn(data: string): AsyncGenerator<Uint8Array> {
   const folder = join(data, 'lifecycle', 'chaincodes')
-  for (const name of existsSync(folder) ? await readdir(folder) : []) {
+  for (const name of existsSync(folder) ? await listFolder(folder) : []) {
     const hash = /\.([0-9a-f]{64})\.tar\.gz$/.exec(name)?.[1]
     if (hash === undefined) continue
     const content = await readFile(join(folder, name))

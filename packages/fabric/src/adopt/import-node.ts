@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import { connect } from 'node:tls'
@@ -22,6 +22,7 @@ import {
   isNodeKey,
   keyFingerprint,
   type LedgerNode,
+  listFolderSync,
   nodesOf,
   parseAddress,
   parseChaincodePackage,
@@ -275,7 +276,7 @@ function warningsOf(
   types: ReadonlySet<string>,
 ): string[] {
   const unknown = [...types].filter((type) => !['golang', 'java', 'node', 'ccaas', 'external'].includes(type))
-  const hasLegacy = existsSync(join(data, 'chaincodes')) && readdirSync(join(data, 'chaincodes')).length > 0
+  const hasLegacy = existsSync(join(data, 'chaincodes')) && listFolderSync(join(data, 'chaincodes')).length > 0
   return [
     ...dropped,
     admin !== undefined &&

@@ -1,6 +1,7 @@
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
+import { listFolderSync } from '@heddle/api/internal/files/list-folder'
 
 /** Selects `peerOrganizations` or `ordererOrganizations` in a data folder. */
 export type OrganizationKind = 'peer' | 'orderer'
@@ -34,7 +35,7 @@ export function memberFolders(organizationFolder: string, organization: string):
   const userName = (entry: string) => entry.replace(/@[^@]*$/, '').replace(/^./, (first) => first.toLowerCase())
   return (['peer', 'orderer', 'user'] as const).flatMap((kind) => {
     const parent = join(organizationFolder, `${kind}s`)
-    return (existsSync(parent) ? readdirSync(parent).sort() : [])
+    return (existsSync(parent) ? listFolderSync(parent) : [])
       .filter((entry) => existsSync(join(parent, entry, 'msp')))
       .map((entry) => ({ name: kind === 'user' ? userName(entry) : nodeName(entry), kind, path: join(parent, entry) }))
   })

@@ -1,6 +1,6 @@
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER } from '@heddle/api/internal/files/data-folder'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { Block } from '@heddle/api/ledger'
 import { ConfigEnvelope } from '@heddle/api/model'
@@ -102,5 +102,5 @@ async function recoverGenesis(folder: string, channel: string): Promise<Block | 
 }
 
 async function namesIn(folder: string): Promise<readonly string[]> {
-  return readdir(folder).catch(() => [])
+  return listFolder(folder).catch(() => [])
 }

@@ -1,5 +1,6 @@
-import { readdir, rename, rm, stat } from 'node:fs/promises'
+import { rename, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 import { diskPath } from '@heddle/api/internal/files/path'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import type { Disk, DiskFile, OpenOptions } from '@heddle/api/utilities'
@@ -37,7 +38,7 @@ class FileDisk implements Disk {
 
   async list(folder: string): Promise<string[]> {
     try {
-      return (await readdir(this.realPath(folder))).sort()
+      return await listFolder(this.realPath(folder))
     } catch (error) {
       if (isMissing(error)) return []
       throw diskError(error, 'list', this.realPath(folder))

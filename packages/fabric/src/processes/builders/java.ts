@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { copyFile, readdir, stat } from 'node:fs/promises'
 import { basename, delimiter, join } from 'node:path'
 import process from 'node:process'
+import { isForeignEntry } from '@heddle/sdk/host'
 import type { BuildContext, Builder } from '../builder.ts'
 
 /** The main class of the contract API, which Fabric uses for a chaincode that consists of several jars. */
@@ -82,9 +83,9 @@ async function builtJar(folder: string, plugin: string): Promise<string> {
 }
 
 async function jarsIn(folder: string, recursive: boolean): Promise<string[]> {
-  const names = await readdir(folder, { recursive })
-  return names
-    .filter((name) => name.endsWith('.jar'))
+  const entries = await readdir(folder, { recursive, withFileTypes: true })
+  return entries
+    .filter((entry) => entry.name.endsWith('.jar') && !isForeignEntry(entry))
+    .map(({ parentPath, name }) => join(parentPath, name))
     .sort()
-    .map((name) => join(folder, name))
 }

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
-import { dirname, join, sep } from 'node:path'
+import { dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ConfigError } from '@heddle/api/internal/config/errors'
+import { isForeignEntry } from '@heddle/api/internal/files/list-folder'
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
 import {
@@ -46,9 +47,9 @@ async function codeFolder({ name, module, project }: ChaincodeConfig, base: stri
 async function indexFiles(folder: string): Promise<Map<string, Uint8Array>> {
   const files = new Map<string, Uint8Array>()
   try {
-    for (const name of await readdir(join(folder, INDEX_FOLDER), { recursive: true })) {
-      const path = `${INDEX_FOLDER}/${name.replaceAll(sep, '/')}`
-      if (isIndexFile(path)) files.set(path, await readFile(join(folder, path)))
+    for (const entry of await readdir(join(folder, INDEX_FOLDER), { recursive: true, withFileTypes: true })) {
+      const path = relative(folder, join(entry.parentPath, entry.name)).replaceAll(sep, '/')
+      if (isIndexFile(path) && !isForeignEntry(entry)) files.set(path, await readFile(join(folder, path)))
     }
   } catch (cause) {
     const message = `the index files in ${join(folder, INDEX_FOLDER)} cannot be read: ${(cause as Error).message}`

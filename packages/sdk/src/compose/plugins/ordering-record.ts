@@ -1,9 +1,10 @@
 // The record of a data folder's ordering plugins. It has two files, because options may contain credentials, whereas `public/` is
 // copied to every machine.
 
-import { readdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, ORDERING_OPTIONS_FILE } from '@heddle/api/internal/files/data-folder'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 import type { PluginReference } from '@heddle/core/internal/config/definition'
 import { isReadOnly } from '@heddle/storage/internal/disk/private-folder'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
@@ -68,7 +69,7 @@ export async function writeOptions(folder: string, setups: readonly OrderingSetu
 /** In a container, only the folder of its one node may be writable. */
 async function optionsPath(folder: string): Promise<string> {
   const data = new DataFolder(folder)
-  const nodes = (await isReadOnly(folder)) ? await readdir(data.nodes).catch(() => []) : []
+  const nodes = (await isReadOnly(folder)) ? await listFolder(data.nodes).catch(() => []) : []
   for (const node of nodes) if (!(await isReadOnly(data.node(node)))) return join(data.node(node), ORDERING_OPTIONS_FILE)
   return data.orderingOptions
 }

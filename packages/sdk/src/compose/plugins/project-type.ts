@@ -1,5 +1,5 @@
-import { readdir } from 'node:fs/promises'
 import type { ProjectType } from '@heddle/api/chaincode-runtime'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 
 /** The files that identify each type, in order of precedence. A stray package.json is common in other projects. */
 const MARKERS: readonly (readonly [ProjectType, RegExp])[] = [
@@ -17,10 +17,10 @@ const MARKERS: readonly (readonly [ProjectType, RegExp])[] = [
  * @throws Error that says why the folder is not a chaincode project
  */
 export async function projectType(folder: string): Promise<ProjectType> {
-  const names = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
+  const names = await listFolder(folder).catch((cause: NodeJS.ErrnoException) => {
     throw new Error(`${folder} ${cause.code === 'ENOENT' ? 'does not exist' : `cannot be read: ${cause.message}`}`, { cause })
   })
-  for (const name of await readdir(`${folder}/lib`).catch(() => [])) names.push(`lib/${name}`)
+  for (const name of await listFolder(`${folder}/lib`).catch(() => [])) names.push(`lib/${name}`)
   const found = MARKERS.find(([, marker]) => names.some((name) => marker.test(name)))
   if (found !== undefined) return found[0]
   throw new Error(`${folder} has no package.json, go.mod, Go file, pom.xml, build.gradle or jar`)

@@ -5,6 +5,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
+import { isForeignEntry } from '@heddle/api/internal/files/list-folder'
 import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
@@ -25,7 +26,7 @@ import { pluginFolders } from './node-plugins.ts'
 
 /** The entries of a node's folder that core writes: a backup contains them, or a restored node does without. */
 const KNOWN_ENTRY =
-  /^(joined|ledgers|chaincodes|chaincode-settings\.json|contract-metadata\.json|services|state-owner|owner|ordering-options\.json|lost\+found|msp|tls|renewed|snapshots|private|recovery|founded|running|space-probe|imported|set-aside|log-starts|consensus|LOCK\..*)$/
+  /^(joined|ledgers|chaincodes|chaincode-settings\.json|contract-metadata\.json|services|state-owner|owner|ordering-options\.json|msp|tls|renewed|snapshots|private|recovery|founded|running|space-probe|imported|set-aside|log-starts|consensus|LOCK\..*)$/
 
 /** A consistent view of a node's data. */
 export interface NodeCapture {
@@ -178,8 +179,7 @@ async function filesIn(disk: Disk, folder: string, recursive = true): Promise<st
   if (!(await disk.exists(folder))) return []
   const paths: string[] = []
   for (const entry of await readdir(disk.realPath(folder)!, { withFileTypes: true })) {
-    // A mounted secret consists of symbolic links into such folders.
-    if (entry.name.startsWith('..')) continue
+    if (isForeignEntry(entry)) continue
     const path = `${folder}/${entry.name}`
     const isFolder = entry.isSymbolicLink() ? (await stat(disk.realPath(path)!)).isDirectory() : entry.isDirectory()
     if (!isFolder && isBackupPath(path)) paths.push(path)

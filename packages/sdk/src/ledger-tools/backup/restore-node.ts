@@ -6,6 +6,7 @@ import {
   OWNER_FILE,
   RUNNING_FILE,
 } from '@heddle/api/internal/files/data-folder'
+import { isForeignEntry } from '@heddle/api/internal/files/list-folder'
 import { folderOf } from '@heddle/api/internal/files/path'
 import type { Disk } from '@heddle/api/utilities'
 import { DiskError, openSegmentFile } from '@heddle/api/utilities'
@@ -67,7 +68,7 @@ export async function restoreFiles(
           OWNER_FILE,
           ORDERING_OPTIONS_FILE,
           RUNNING_FILE,
-        ].includes(name) && !/^(LOCK\.|lost\+found$)/.test(name),
+        ].includes(name) && !name.startsWith('LOCK.'),
     )
     if (data.length > 0) {
       const message = `${folder} has data (${data.join(', ')}); move that to another place and keep it until the restored node works`
@@ -170,6 +171,6 @@ async function markAsDurable(disk: Disk, path: string): Promise<void> {
 /** Returns whether a folder has more than the empty folders that mounting a new volume creates. */
 async function hasFiles(disk: Disk, folder: string): Promise<boolean> {
   for (const entry of await readdir(disk.realPath(folder)!, { withFileTypes: true }))
-    if (entry.name !== 'lost+found' && (!entry.isDirectory() || (await hasFiles(disk, `${folder}/${entry.name}`)))) return true
+    if (!isForeignEntry(entry) && (!entry.isDirectory() || (await hasFiles(disk, `${folder}/${entry.name}`)))) return true
   return false
 }

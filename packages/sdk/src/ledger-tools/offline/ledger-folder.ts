@@ -2,6 +2,7 @@ import type { Dirent } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
+import { isForeignEntry, listFolder } from '@heddle/api/internal/files/list-folder'
 import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
 import { asBuffer, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { START_FILE } from '@heddle/storage/internal/block-store/chain-start'
@@ -70,7 +71,7 @@ async function baseSnapshotIn(folder: string): Promise<string | undefined> {
   const [blocks, another] = await findSegments(folder)
   if (blocks === undefined || another !== undefined) return undefined
   const base = join(blocks, '..', 'base')
-  const numbers = (await readdir(base).catch(() => [])).filter((name) => /^\d+$/.test(name)).map(Number)
+  const numbers = (await listFolder(base).catch(() => [])).filter((name) => /^\d+$/.test(name)).map(Number)
   return numbers.length === 0 ? undefined : join(base, `${Math.max(...numbers)}`)
 }
 
@@ -213,7 +214,7 @@ async function findSegments(folder: string): Promise<string[]> {
 
 async function list(folder: string): Promise<Dirent[]> {
   try {
-    return await readdir(folder, { withFileTypes: true })
+    return (await readdir(folder, { withFileTypes: true })).filter((entry) => !isForeignEntry(entry))
   } catch (cause) {
     const message = `the folder ${folder} cannot be read: ${(cause as Error).message}`
     throw new VerifyError('VERIFY_FOLDER_UNREADABLE', message, { folder }, { cause })

@@ -1,5 +1,7 @@
-import { readdir } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
+import type { Disk } from '@heddle/api/utilities'
 import { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
 import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
 import { ScratchFolder } from '../offline/scratch-folder.ts'
@@ -22,7 +24,7 @@ export interface ExportSnapshotOptions extends VerifyFolderOptions {
 export async function exportSnapshot(folder: string, options: ExportSnapshotOptions): Promise<SnapshotInfo> {
   const { block } = options
   const output = resolve(options.output)
-  const existing = await readdir(output).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOTDIR' ? [output] : []))
+  const existing = await listFolder(output).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOTDIR' ? [output] : []))
   if (existing.length > 0)
     throw new SnapshotError('SNAPSHOT_BAD_REQUEST', `${output} exists and is not an empty folder`, { output })
   await using scratch = await ScratchFolder.create()
@@ -42,8 +44,15 @@ export async function exportSnapshot(folder: string, options: ExportSnapshotOpti
     import('@heddle/core/internal/flow/snapshot/snapshot-files'),
     import('@heddle/core/internal/flow/snapshot/snapshot-writer'),
   ])
-  const disk = fileDisk(dirname(output))
   // The temporary folder is removed first, so it must have a name that the user does not use.
   const temporary = `.snapshot-${process.pid}-${content.blockHash.slice(0, 16)}`
-  return await writeFolder(disk, basename(output), (into) => writeSnapshot(disk, into, content), temporary)
+  const write = (disk: Disk, name: string) => writeFolder(disk, name, (into) => writeSnapshot(disk, into, content), temporary)
+  if (!existsSync(output)) return await write(fileDisk(dirname(output)), basename(output))
+  // A rename cannot replace a mount point, or a folder that has foreign entries.
+  const [disk, complete] = [fileDisk(output), `${temporary}.ready`]
+  const info = await write(disk, complete)
+  for (const name of await disk.list(complete)) await disk.rename(`${complete}/${name}`, name)
+  await disk.remove(complete)
+  await disk.syncFolder('')
+  return info
 }

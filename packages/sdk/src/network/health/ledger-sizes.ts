@@ -1,6 +1,6 @@
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { LEDGERS_FOLDER } from '@heddle/api/internal/files/data-folder'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 import type { Environment } from '@heddle/api/utilities'
 import { sleep } from '@heddle/api/utilities'
 import { folderBytes } from '@heddle/core/internal/node/disk-usage'
@@ -22,7 +22,7 @@ export async function exportLedgerSizes(
     const started = clock.monotonic()
     for (const { name, folder } of nodes()) {
       const ledgers = join(folder, LEDGERS_FOLDER)
-      const channels = await readdir(ledgers).catch(() => [])
+      const channels = await listFolder(ledgers).catch(() => [])
       // A ledger that was removed has the size 0.
       for (const channel of new Set([...channels, ...(known.get(name) ?? [])]))
         gauge(name, channel).set(await folderBytes(join(ledgers, channel)))
