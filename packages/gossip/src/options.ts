@@ -1,4 +1,4 @@
-import { scaledToMemory } from '@heddle/api/utilities'
+import { openFileLimit, scaledToMemory } from '@heddle/api/utilities'
 import { GossipError } from './errors.ts'
 import { MAX_INLINE_BLOCK_BYTES, PULL_WINDOW_BYTES, STATE_UPDATE_DELAY_MS } from './limits/limits.ts'
 
@@ -119,7 +119,8 @@ export function resolveOptions(options: GossipOptions, node: string, peers?: rea
       servePeer: 4,
     },
     connections: {
-      total: limits.connections ?? 300,
+      // libp2p accepts these connections itself, so they are not in the budget of the other listeners.
+      total: limits.connections ?? Math.min(300, Math.floor(openFileLimit() / 8)),
       unauthenticated: limits.unauthenticated ?? 32,
       handshakes: 32,
       perSecond: limits.handshakesPerSecond ?? 1_000_000,

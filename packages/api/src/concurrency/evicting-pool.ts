@@ -16,6 +16,11 @@ export class EvictingPool {
     return this.pool.limit
   }
 
+  /** The total weight of the leases. */
+  get used(): number {
+    return this.pool.used
+  }
+
   /** @param onEvicted called once if the lease is taken away, possibly before this method returns */
   hold(tenant: Tenant, weight: number, onEvicted: () => void): Lease<unknown> {
     const lease = this.pool.add(tenant, weight, onEvicted)

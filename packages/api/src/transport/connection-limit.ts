@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { EvictingPool } from '../concurrency/evicting-pool.ts'
 import type { Lease } from '../concurrency/fair-pool.ts'
 import type { Tenant } from '../concurrency/fair-queue.ts'
+import { descriptors } from './descriptor-budget.ts'
 import { LARGE_ANONYMOUS } from './fair-scheduler.ts'
 import {
   FRAMING_BYTES,
@@ -32,6 +33,7 @@ export interface LimitedConnection {
  * Bounds the connections of a listener without refusing new ones, because behind a proxy an outsider has the same address as the members.
  * When there are too many unauthenticated connections, the address that has the most loses its oldest. Authenticated ones are counted
  * separately, by their owners. Connections also take turns in reading, unless Node's native code reads their TCP sockets directly.
+ * All listeners of a process also share a limit that follows from its file descriptors.
  *
  * While the process is overloaded, both limits shrink. The listener then also closes the connections that have much overhead: bytes that
  * the socket has read but that no budget has seen, such as pings, tiny frames, TLS key updates and the bodies of refused requests.
@@ -121,7 +123,7 @@ class Connection implements LimitedConnection {
   private owner: Tenant | undefined
   /** The unanswered requests of HTTP/1. */
   requests = 0
-  private lease: Lease<unknown> | undefined
+  private leases: Lease<unknown>[] = []
   private stage: 'silent' | 'answered' | undefined
   private isReleased = false
   private overheadBytes = 0
@@ -152,15 +154,23 @@ class Connection implements LimitedConnection {
     const stage = this.socket.bytesWritten > 0 ? 'answered' : 'silent'
     if (stage === this.stage) return
     this.stage = stage
-    this.lease?.release()
-    this.lease = this.pools.anonymous.hold({ mspId: this.socket.remoteAddress ?? '', id: stage }, 1, () => this.close())
+    const { remoteAddress = '', localPort } = this.socket
+    // With the port, a flood of one listener cannot end the handshakes of another, although they come from the same address.
+    this.moveTo('anonymous', { mspId: `${remoteAddress} ${localPort}`, id: stage })
   }
 
   identify(owner: Tenant): void {
     if (this.isIdentified || this.isReleased) return
     this.owner = owner
-    this.lease?.release()
-    this.lease = this.pools.members.hold(owner, 1, () => this.close())
+    this.moveTo('members', owner)
+  }
+
+  private moveTo(pool: keyof Pools, tenant: Tenant): void {
+    for (const lease of this.leases) lease.release()
+    const close = (): void => this.close()
+    this.leases = [this.pools[pool].hold(tenant, 1, close), descriptors.hold(pool, tenant, close)]
+    // One of the pools may have evicted the connection at once.
+    if (this.isReleased) this.release()
   }
 
   received(bytes: number): void {
@@ -186,7 +196,7 @@ class Connection implements LimitedConnection {
 
   release(): void {
     this.isReleased = true
-    this.lease?.release()
+    for (const lease of this.leases) lease.release()
     this.onReleased()
   }
 }
