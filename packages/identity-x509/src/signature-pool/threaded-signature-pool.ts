@@ -1,4 +1,3 @@
-import { availableParallelism } from 'node:os'
 // Imported rather than global, so that a test with fake global timers does not stall the pool.
 import { setImmediate } from 'node:timers'
 import type { PrivateKey, PublicKey, SignaturePool, VerifyJob } from '@heddle/api/identity'
@@ -16,10 +15,14 @@ import {
   START_WORKERS_GAP_MS,
 } from './limits.ts'
 import { SIGN, VERIFY } from './ring.ts'
+import { defaultThreadCount } from './thread-count.ts'
 import { type SpawnThread, WorkerGroup } from './worker-group.ts'
 
 export interface SignaturePoolOptions {
-  /** The number of worker threads. Default: the number of processors minus one. With 0, all work runs on the main thread. */
+  /**
+   * The number of worker threads. Default: the number of processors minus one, but at most 8, and one for each 256 MiB that the process may
+   * use. With 0, all work runs on the main thread.
+   */
   readonly threads?: number
   /**
    * The maximum number of jobs in flight, a power of two. Default: 8,192. When the ring is full, the main thread runs
@@ -149,7 +152,7 @@ class Signing extends RingJob {
 }
 
 /**
- * Signs and verifies on all cores, through a ring in shared memory. The main thread also runs up to eight jobs per
+ * Signs and verifies on several cores, through a ring in shared memory. The main thread also runs up to eight jobs per
  * event loop iteration.
  *
  * Under light load jobs run inline, because waking a worker costs more. Workers start only under load, and keep the
@@ -174,7 +177,7 @@ export class ThreadedSignaturePool implements SignaturePool {
   private readonly counts = { signatures: 0, verifications: 0 }
 
   constructor(options: SignaturePoolOptions = {}) {
-    this.threadCount = options.threads ?? Math.max(0, availableParallelism() - 1)
+    this.threadCount = options.threads ?? defaultThreadCount()
     this.ring = new JobRing(options.slots ?? 8192, options.bytes ?? 16 << 20, Math.max(1, this.threadCount))
     this.workers = new WorkerGroup(
       this.ring.buffers,
