@@ -16,7 +16,8 @@ export class DiskError extends errorFamily('DiskError', {
   },
   DISK_FAILED: {
     duty: 'tell-operator',
-    meaning: 'A read, write or sync failed. Unsynced data may be lost, and the file accepts no more writes until a restart.',
+    meaning:
+      'A read, write or sync failed. Unsynced data may be lost, and the file accepts no more writes. A running node or CA service reopens its stores once the disk works again.',
   },
   DISK_LOCKED: {
     duty: 'tell-operator',
@@ -36,6 +37,23 @@ export function isDiskFull(error: unknown): boolean {
   const { code = '', cause, message } = error as NodeJS.ErrnoException
   if (['DISK_FULL', 'ENOSPC', 'EDQUOT', 'EFBIG'].includes(code)) return true
   return cause instanceof Error ? isDiskFull(cause) : isFullMessage(message)
+}
+
+/** The codes with which a disk or the operating system says that it cannot do something now. Opening a missing file is not among them. */
+const SYSTEM_FAILURE_CODES: ReadonlySet<unknown> = new Set(
+  'DISK_FAILED DISK_DENIED EMFILE ENFILE ENOMEM ENOBUFS EAGAIN EINTR EBUSY EIO ESTALE EROFS'.split(' '),
+)
+
+/**
+ * Returns whether an error, or any of its causes, is a failure of the operating system, which may pass. That includes a lack of space, but
+ * not damaged data.
+ */
+export function isSystemFailure(error: unknown): boolean {
+  for (let cause = error; cause instanceof Error; cause = cause.cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    if (SYSTEM_FAILURE_CODES.has(code) || (code === 'LEVEL_IO_ERROR' && !cause.message.includes('No such file'))) return true
+  }
+  return isDiskFull(error)
 }
 
 function isDeniedMessage(message: string): boolean {

@@ -1,21 +1,21 @@
-// A write that fails for lack of space halts its channel, like any failed write. Every store recovers from that when it is opened again,
-// as it does after a crash. So no writer retries: the node restarts itself once there is room.
+// A failed write halts its channel, even if the cause is a passing one such as a lack of space or of file descriptors. Every store recovers
+// from that when it is opened again, as it does after a crash. So no writer retries: the node restarts itself once its disk works again.
 
 import { join } from 'node:path'
 import { LEDGERS_FOLDER, SPACE_PROBE_FILE } from '@heddle/api/internal/files/data-folder'
-import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
+import { isDiskFull, isSystemFailure } from '@heddle/api/internal/ports/disk-errors'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Disk, Environment } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { type DiskSpace, spaceAt } from './disk-usage.ts'
-import { DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS, MIN_FREE_BYTES } from './limits.ts'
+import { DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS, MIN_FREE_BYTES, REPEATED_HALT_MAX_BACKOFF_MS } from './limits.ts'
 
 export const DiskWatchToken = coreToken<DiskWatch>('DiskWatch')
 
-/** Tells whether a node has room on its disk, and resumes the node when it has room again. It outlives restarts of the node. */
+/** Tells whether a node has room on its disk, and resumes the node after a failure of the system. It outlives restarts of the node. */
 export class DiskWatch {
   private stopped = new AbortController()
-  /** Whether the node is waiting for its restart because of its disk. */
+  /** Whether the node is waiting for its restart because its disk is full. */
   private lacksRoom = false
   private resuming: Promise<void> | undefined
   private isRestartDue = false
@@ -55,12 +55,13 @@ export class DiskWatch {
   }
 
   /**
-   * Takes note of the error that halted a channel. If that is a lack of space, it calls `restart` once there is room, and again until that
-   * succeeds.
+   * Takes note of the error that halted a channel. If that is a failure of the system, it calls `restart` once the disk can be written,
+   * and again until that succeeds.
    */
   resumeAfter(error: unknown, disk: Disk, restart: () => Promise<void>): void {
-    if (!isDiskFull(error)) return
-    this.lacksRoom = this.isRestartDue = true
+    if (!isSystemFailure(error)) return
+    this.lacksRoom ||= isDiskFull(error)
+    this.isRestartDue = true
     this.resuming ??= this.resume(disk, restart)
   }
 
@@ -77,18 +78,23 @@ export class DiskWatch {
   private async resume(disk: Disk, restart: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.environment
     const { signal } = this.stopped
-    logger.error({ ...this.space }, 'the disk is full; the node restarts by itself when there is room')
+    const [problem, recovery] = this.lacksRoom
+      ? ['the disk is full; the node restarts by itself when there is room', 'the disk has room again']
+      : ['the operating system failed an operation; the node restarts by itself when its disk works', 'the disk works again']
+    logger.error({ ...this.space }, problem)
+    let isDown = false
     while (this.isRestartDue && !signal.aborted) {
-      // The room may be enough for the probe, but not for the block that failed.
-      if (clock.monotonic() - this.restartedAt > 2 * DISK_RESTART_MAX_BACKOFF_MS) this.restarts = 0
-      await sleep(clock, backoffDelay(this.restarts, DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS), signal, true)
+      // The probe may succeed although the operation that failed would fail again.
+      const maxPauseMs = this.lacksRoom || isDown ? DISK_RESTART_MAX_BACKOFF_MS : REPEATED_HALT_MAX_BACKOFF_MS
+      if (clock.monotonic() - this.restartedAt > 2 * maxPauseMs) this.restarts = 0
+      await sleep(clock, backoffDelay(this.restarts, DISK_CHECK_MS, maxPauseMs), signal, true)
       if (signal.aborted || isLow(this.space) || !(await canWrite(disk)) || signal.aborted) continue
-      logger.warn({ ...this.space }, 'the disk has room again; restarting the node')
-      this.isRestartDue = false
+      logger.warn({ ...this.space }, `${recovery}; restarting the node`)
+      this.isRestartDue = isDown = false
       await restart().catch((err: unknown) => {
         if (signal.aborted) return
         logger.error({ err }, 'failed to restart the node; trying again')
-        this.isRestartDue = true
+        this.isRestartDue = isDown = true
         this.lacksRoom = isDiskFull(err)
       })
       this.restarts++
@@ -117,7 +123,7 @@ async function canWrite(disk: Disk): Promise<boolean> {
     return true
   } catch (error) {
     // The restart reports any other error.
-    return !isDiskFull(error)
+    return !isSystemFailure(error)
   } finally {
     await disk.remove(SPACE_PROBE_FILE).catch(() => {})
   }

@@ -87,3 +87,5 @@ export const MIN_FREE_BYTES = 1 << 20
 export const DISK_CHECK_MS = 1_000
 /** The longest pause between the restarts of a node whose disk fills again at once. */
 export const DISK_RESTART_MAX_BACKOFF_MS = 15_000
+/** The same after other failures of the system. One may concern a single file, and each restart interrupts the channels that work. */
+export const REPEATED_HALT_MAX_BACKOFF_MS = 300_000

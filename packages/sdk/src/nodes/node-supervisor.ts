@@ -151,7 +151,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   }
 
   /**
-   * Restarts the node when there is room again, if a channel has halted for lack of disk space.
+   * Restarts the node when its disk works again, if a channel has halted because of a failure of the system.
    *
    * @param scope the node's when it opened the channel
    */
@@ -197,8 +197,12 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     const scope = new Scope('channel', `${name} of ${this.name}`, parent).set(Tokens.ChannelName, name)
     if (genesis !== undefined) scope.set(Context.Genesis, genesis)
     scope.set(RestartToken, () => {
-      const { logger } = parent.get(Tokens.Environment)
-      if (this.scope === parent) this.restart().catch((err) => logger.error({ err }, 'failed to restart'))
+      if (this.scope !== parent) return
+      const { logger, disk } = parent.get(Tokens.Environment)
+      this.restart().catch((err: NodeJS.ErrnoException) => {
+        logger.error({ err }, 'failed to restart')
+        if (err.code !== 'NODE_STOPPED') this.disk.resumeAfter(err, disk, () => this.restart())
+      })
     })
     this.channelScopes.set(name, scope)
     this.activity = `opening channel ${name}`

@@ -129,10 +129,10 @@ function stopped(node: string): (outcome: Outcome) => void {
       expect(failed, trap.hit).toEqual([])
       return
     }
-    if (trap.fault !== 'DISK_FULL')
+    // The disk works again at once, so the node may have resumed.
+    if (trap.fault === 'DISK_FULL') expect(machines.node(node).status().isDiskFull ?? trap.isRestarted, trap.hit).toBe(true)
+    else if (!trap.isRestarted && machines.node(node).running)
       expect(machines.halted(node)?.code, trap.hit).toBe(node === ORDERER ? 'LEDGER_WRITE_FAILED' : 'PEER_CHANNEL_HALTED')
-    // The disk has room again at once, so the node may have resumed.
-    else expect(machines.node(node).status().isDiskFull ?? trap.isRestarted, trap.hit).toBe(true)
     for (const { error } of failed) expect(error, trap.hit).toBeInstanceOf(HeddleError)
   }
 }

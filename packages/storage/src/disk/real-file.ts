@@ -33,6 +33,9 @@ export class RealFile implements DiskFile {
   private reserves: boolean
   /** The bytes appended since the last sync started. */
   private unsyncedBytes = 0
+  /** The size that the last successful sync made durable, and the size that the running one covers. */
+  private syncedBytes: number
+  private syncingBytes = 0
   private isOpen = true
   private reads = 0
   /** Set while `close` waits for reads in flight, whose descriptor must not be reused for another file. */
@@ -46,6 +49,7 @@ export class RealFile implements DiskFile {
     this.path = path
     this.fd = fd
     this.byteLength = size
+    this.syncedBytes = size
     this.end = size
     this.reserves = reserves
   }
@@ -121,6 +125,8 @@ export class RealFile implements DiskFile {
     }
     this.byteLength = size
     this.end = size
+    this.syncedBytes = Math.min(this.syncedBytes, size)
+    this.syncingBytes = Math.min(this.syncingBytes, size)
   }
 
   datasync(): Promise<void> {
@@ -149,12 +155,16 @@ export class RealFile implements DiskFile {
   private sync(): Promise<void> {
     this.waiting = undefined
     this.reserve()
+    this.syncingBytes = this.byteLength
     const running = syncFile(this.fd).then(
       () => {
+        this.syncedBytes = this.syncingBytes
         if (this.running === running) this.running = undefined
       },
       (error: unknown) => {
-        // The kernel may have dropped the dirty pages: a second sync would succeed and prove nothing.
+        // The kernel may have dropped the dirty pages: a second sync would succeed and prove nothing. It may still return them from its
+        // cache, so they are cut off. Recovery would otherwise find them intact, and take them for durable.
+        this.rollBack(this.syncedBytes)
         this.failure = new DiskError(
           'DISK_FAILED',
           `sync ${this.path}: ${(error as Error).message}`,
@@ -200,7 +210,7 @@ export class RealFile implements DiskFile {
     return at
   }
 
-  /** Rolls back a partial write. If that fails too, the file becomes unusable. */
+  /** Rolls back a partial or unsynced write. If that fails too, the file becomes unusable. */
   private rollBack(size: number): void {
     try {
       ftruncateSync(this.fd, size)

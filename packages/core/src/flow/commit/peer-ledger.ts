@@ -2,7 +2,7 @@ import type { IdentityProvider, StateDB } from '@heddle/api'
 import type { BlockStore, TransactionLocation } from '@heddle/api/block-store'
 import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
-import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
+import { isSystemFailure } from '@heddle/api/internal/ports/disk-errors'
 import type { HistoryEntry, HistoryOptions, HistoryStore } from '@heddle/api/internal/ports/history'
 import type { PrivateDataStore } from '@heddle/api/internal/ports/private-data'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
@@ -343,11 +343,11 @@ export class PeerLedger {
     await awaitAll([state, history()])
   }
 
-  /** A full disk may leave half a record in LevelDB's log, which would hide later ones. Only opening the database again repairs that. */
+  /** A failed write may leave half a record in LevelDB's log, which would hide later ones. Only opening the database again repairs that. */
   private async amend(writes: readonly StateWrite[]): Promise<void> {
     if (this.failure !== undefined) throw this.failure
     await this.stateWriter.amend(writes).catch((error: Error) => {
-      if (isDiskFull(error)) {
+      if (isSystemFailure(error)) {
         this.failure = error
         this.onFailure?.(error)
       }

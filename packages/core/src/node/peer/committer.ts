@@ -6,7 +6,7 @@ import { handled } from '@heddle/api/internal/concurrency/handled'
 import { keepAlive } from '@heddle/api/internal/concurrency/keep-alive'
 import { type Retrier, RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import { isTransient } from '@heddle/api/internal/model/errors'
-import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
+import { isSystemFailure } from '@heddle/api/internal/ports/disk-errors'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/ledger'
@@ -255,7 +255,9 @@ export class Committer {
     this.options.attempts?.withdraw()
     this.logger.fatal(
       { err: cause, block },
-      isDiskFull(cause) ? 'channel halted until the disk has room' : 'channel halted; fix the cause and restart the node',
+      isSystemFailure(cause)
+        ? 'channel halted until the node has reopened its stores'
+        : 'channel halted; fix the cause and restart the node',
     )
     this.metrics.halted()
     this.queue.length = 0

@@ -1,0 +1,36 @@
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { RealFile } from './real-file.ts'
+
+interface Binding {
+  fdatasync(fd: number, request: { oncomplete(error: Error): void }): void
+}
+
+/** The module keeps its own reference to `fs.fdatasync`, so only the native function can be replaced. */
+function failNextSync(): void {
+  const binding = (process as unknown as { binding(name: 'fs'): Binding }).binding('fs')
+  const spy = vi.spyOn(binding, 'fdatasync').mockImplementationOnce((_, request) => {
+    setImmediate(() => request.oncomplete(Object.assign(new Error('i/o error'), { code: 'EIO' })))
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+it.each([false, true])(
+  'discards what a failed sync covered, so that recovery cannot trust it (reserve: %s)',
+  async (reserves) => {
+    const folder = await mkdtemp(join(tmpdir(), 'heddle-sync-'))
+    onTestFinished(() => rm(folder, { recursive: true }))
+    const path = join(folder, 'log')
+    const file = await RealFile.open(path, true, reserves)
+    file.append([Buffer.from('synced, then truncated')])
+    await file.datasync()
+    await file.truncate(6)
+    file.append([Buffer.from(' and lost')])
+    failNextSync()
+    for (let i = 0; i < 2; i++) await expect(file.datasync()).rejects.toMatchObject({ code: 'DISK_FAILED' })
+    await file.close()
+    expect(await readFile(path, 'utf8')).toBe('synced')
+  },
+)
