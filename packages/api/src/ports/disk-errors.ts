@@ -50,8 +50,9 @@ const SYSTEM_FAILURE_CODES: ReadonlySet<unknown> = new Set(
  */
 export function isSystemFailure(error: unknown): boolean {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
-    const { code } = cause as NodeJS.ErrnoException
-    if (SYSTEM_FAILURE_CODES.has(code) || (code === 'LEVEL_IO_ERROR' && !cause.message.includes('No such file'))) return true
+    const { code, message } = cause as NodeJS.ErrnoException
+    // The pattern is how LevelDB reports a failed system call.
+    if (SYSTEM_FAILURE_CODES.has(code) || /^IO error: (?!.*No such file)/.test(message)) return true
   }
   return isDiskFull(error)
 }
