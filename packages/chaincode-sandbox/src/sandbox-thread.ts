@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { Clock } from '@heddle/api/utilities'
+import { writeLogLine } from '@heddle/api/utilities'
 import { LOAD_TIMEOUT_MS, THREAD_STACK_MB } from './limits.ts'
 import type { Program } from './program/program.ts'
 import type { Base, FromThread, Step, ThreadSetup, ToThread } from './thread/protocol.ts'
@@ -91,11 +92,10 @@ export class SandboxThread {
     this.waiting.clear()
   }
 
-  /** Standard output belongs to the application. Control characters could hide the prefix or drive a terminal. */
+  /** Standard output belongs to the application. */
   private print(output: string): void {
     if (output === '') return
     const prefix = `[${this.setup.name} ${this.setup.mspId}] `
-    const lines = output.split('\n').map((line) => `${prefix}${line.replace(/(?!\t)\p{Cc}/gu, '\ufffd')}\n`)
-    process.stderr.write(lines.join(''))
+    for (const line of output.split('\n')) writeLogLine(prefix + line)
   }
 }

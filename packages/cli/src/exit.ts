@@ -34,7 +34,16 @@ export function statusOf({ code, duty }: { readonly code: string; readonly duty:
 /** Ends a command once its output is written. gRPC would keep the process alive while a handshake with a hung node lasts. */
 export function exitSoon(status: number, delayMs = EXIT_DELAY_MS): void {
   process.exitCode = status
-  process.stdout.write('', () => process.stderr.write('', () => setTimeout(() => process.exit(), delayMs).unref()))
+  const exit = (): void => void setTimeout(() => process.exit(), delayMs).unref()
+  if (isOutputOptional) exit()
+  else process.stdout.write('', () => process.stderr.write('', exit))
+}
+
+let isOutputOptional = false
+
+/** Keeps the process running when its output cannot be written, and lets it exit without waiting for a reader. */
+export function ignoreOutputErrors(): void {
+  isOutputOptional = true
 }
 
 let atBrokenPipe: (() => void) | undefined
@@ -50,8 +59,9 @@ export function onBrokenPipe(stop: () => void): void {
 /** Handles write errors on standard output and standard error, such as a closed pipe or a full disk. */
 export function watchPipes(): void {
   const broken = (error: NodeJS.ErrnoException): void => {
+    if (isOutputOptional) return
     if (error.code !== 'EPIPE') {
-      // Nodes keep running without their output. For any other command, the output is the result.
+      // A long-running command goes on without its output. For any other command, the output is the result.
       if (atBrokenPipe !== undefined) return
       process.stderr.write(`heddle: the output cannot be written: ${error.message}\n`)
       process.exit(Exit.FAILED)

@@ -19,7 +19,9 @@ if (isSupportedVersion(process.versions.node)) {
   watchPipes()
   const { run } = await import('./program.ts')
   const status = await run(process.argv.slice(2), terminal)
-  if (status !== 0) exitSoon(status)
+  // Output that nothing reads, such as that of inline chaincode, must not keep stopped nodes alive.
+  if (status !== 0 || process.stdout.writableLength + process.stderr.writableLength > 0)
+    exitSoon(status || Number(process.exitCode ?? 0))
   // This command answers although a node hangs.
   else if (command === 'status') exitSoon(Number(process.exitCode ?? 0), 0)
 } else {

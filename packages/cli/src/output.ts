@@ -1,5 +1,5 @@
 import process from 'node:process'
-import { onBrokenPipe } from './exit.ts'
+import { ignoreOutputErrors, onBrokenPipe } from './exit.ts'
 import { SIGNAL_DEBOUNCE_MS } from './limits.ts'
 
 /** A command's output. Data goes to standard output and everything else to standard error. */
@@ -9,10 +9,36 @@ export interface Output {
   log(line: string): void
 }
 
+interface Log {
+  write(text: string): void
+}
+
+/** Set in a command that runs nodes. */
+let logs: { readonly stdout: Log; readonly stderr: Log } | undefined
+
+/** The output of the process. Any text may come from the ledger or from another node. Only a result that goes to a pipe or a file stays as it is. */
 export const terminal: Output = {
-  print: (text) => void process.stdout.write(text),
-  json: (value) => void process.stdout.write(`${JSON.stringify(value)}\n`),
-  log: (line) => void process.stderr.write(`heddle: ${line}\n`),
+  print(text) {
+    if (logs !== undefined) logs.stdout.write(Buffer.from(text).toString())
+    else process.stdout.write(process.stdout.isTTY ? harmless(Buffer.from(text).toString()) : text)
+  },
+  json: (value) => terminal.print(`${JSON.stringify(value)}\n`),
+  log: (line) => void (logs?.stderr ?? process.stderr).write(harmless(`heddle: ${line}\n`)),
+}
+
+/** Makes all further output a log, so that nodes keep running while nothing reads it. */
+export function outputAsLog(stdout: Log, stderr: Log): void {
+  logs = { stdout, stderr }
+  ignoreOutputErrors()
+}
+
+/**
+ * Escapes the characters that control a terminal or reorder its text, except line ends and tabs, in a way that keeps the value of JSON.
+ * The log of a node has the same rule, but this module must load without the other packages.
+ */
+export function harmless(text: string): string {
+  const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return text.replace(/(?!\t|\r?\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, escaped)
 }
 
 /** Resolves when the user interrupts the command or its output pipe is closed. A second signal ends the process immediately. */
@@ -69,7 +95,7 @@ export function shownKey(key: string): string {
   return printable(isComposite ? `[${key.slice(1, -1).replaceAll('\0', ' ')}]` : key)
 }
 
-/** Escapes control characters, with which a value could take over the terminal. */
+/** Escapes all control characters, so that a value stays on its line and cannot imitate other output. */
 export function printable(text: string): string {
   return text.replace(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }

@@ -1,4 +1,5 @@
 import process from 'node:process'
+import { printable } from './output.ts'
 
 /** A status line that is updated in place on a terminal and omitted elsewhere. */
 export interface Progress {
@@ -34,7 +35,7 @@ export function progressLine(): Progress {
       const now = performance.now()
       if (process.stderr.isTTY !== true || now - shown < MIN_INTERVAL_MS) return
       shown = now
-      process.stderr.write(`\r\u001b[K${text}${share === undefined ? '' : remaining(share, now)}`)
+      process.stderr.write(`\r\u001b[K${printable(text)}${share === undefined ? '' : remaining(share, now)}`)
     },
     clear() {
       if (shown > 0) process.stderr.write('\r\u001b[K')

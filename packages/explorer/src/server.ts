@@ -1,5 +1,7 @@
 import { fileURLToPath } from 'node:url'
+import { inspect } from 'node:util'
 import files from '@fastify/static'
+import { writeLogLine } from '@heddle/api/utilities'
 import {
   type Authenticator,
   addRoutes,
@@ -36,7 +38,7 @@ export interface ExplorerOptions extends ServerOptions {
   readonly base?: string | undefined
   /** See `PluginContext.seeded`. */
   readonly seeded?: boolean | undefined
-  /** Receives unexpected errors. Default: `console.error`. */
+  /** Receives unexpected errors. By default, they go to standard error. */
   readonly report?: (error: unknown) => void
 }
 
@@ -52,7 +54,7 @@ const USER_HEADER = 'heddle-user'
  * @throws RestError REST_BAD_OPTIONS, REST_LISTEN_FAILED
  */
 export async function serveExplorer(source: ExplorerSource, options: ExplorerOptions = {}): Promise<HttpServer> {
-  const { base, report = console.error } = options
+  const { base, report = (error: unknown) => writeLogLine(inspect(error)) } = options
   if (!('peer' in source) && (options.tokens ?? options.anonymous) !== undefined)
     throw new RestError('REST_BAD_OPTIONS', 'only the explorer of a single peer supports tokens and anonymous')
   const peers = 'peer' in source ? [source.peer] : 'development' in source ? source.development : []

@@ -4,7 +4,7 @@ import process from 'node:process'
 import { KeyedMutex } from '@heddle/api/utilities'
 import type * as Explorer from '@heddle/explorer'
 import type { ChaincodeDefinition } from '@heddle/sdk'
-import { DataFolder } from '@heddle/sdk/host'
+import { DataFolder, standardError, standardOutput } from '@heddle/sdk/host'
 import { printChanges } from '../chaincode/definition.ts'
 import { devHosts, serverChaincodes } from '../dev/arguments.ts'
 import { findDevConfig } from '../dev/client-config.ts'
@@ -19,7 +19,7 @@ import { watchProject } from '../dev/watch.ts'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DEBUG_TIMEOUT_MS } from '../limits.ts'
-import { type Output, signaled } from '../output.ts'
+import { type Output, outputAsLog, signaled } from '../output.ts'
 import { loadIfInstalled, workingDirectory } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 
@@ -58,6 +58,7 @@ export interface DevOptions {
 /** Runs a development network for the chaincodes in the given folders until interrupted. */
 export async function dev(given: readonly string[], options: DevOptions, output: Output): Promise<void> {
   const startedAt = performance.now()
+  outputAsLog(standardOutput, standardError)
   const stopped = signaled()
   let isReady = false
   // Startup may hang, for example on chaincode that never finishes loading. Exiting is safe, because the data on disk

@@ -2,10 +2,17 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { noMetrics, silentLogger } from '@heddle/api/utilities'
 import { type FabricServices, serveConfigured } from '@heddle/fabric'
-import { monitorOverload, type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/sdk'
-import { DataFolder, formatAddress, hostOf, openSnapshotFolder, organizationPath } from '@heddle/sdk/host'
+import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/sdk'
+import {
+  DataFolder,
+  formatAddress,
+  hostOf,
+  openSnapshotFolder,
+  organizationPath,
+  standardError,
+  standardOutput,
+} from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DRAIN_TIMEOUT_MS } from '../limits.ts'
@@ -15,7 +22,7 @@ import { setUpEngine } from '../network/engine.ts'
 import { shrinkHeapWhenIdle } from '../network/idle-collection.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { answerCaRequest, type CaRequest } from '../network/running-ca.ts'
-import { type Output, signaled } from '../output.ts'
+import { type Output, outputAsLog, signaled } from '../output.ts'
 
 export interface UpOptions {
   readonly config: string
@@ -52,14 +59,13 @@ export async function up(
   if (!(shutdownDelay >= 0 && shutdownDelay <= 3_600))
     throw new CommandError('COMMAND_BAD_ARGUMENT', '--shutdown-delay: expected 0 to 3600 seconds')
   const started = performance.now()
+  outputAsLog(standardOutput, standardError)
   setUpEngine()
   const loaded = await loadNetwork(file)
   const only = selection === 'local' ? localNodes(loaded, output) : selection && [...new Set(selection)]
   const config = await withSnapshots(loaded, only ?? [], options.snapshot ?? [])
   output.log(only === undefined ? `starting ${config.name}` : `starting ${only.join(', ')} of ${config.name}`)
   const stopped = signaled()
-  // A replay or a snapshot can make the start take long, and the transport listens meanwhile. The network's log does not exist yet.
-  using startMonitor = monitorOverload(silentLogger, noMetrics)
   const starting = startNetwork(config, only === undefined ? { allowMigration: options.migrate === true } : { only }).catch(
     (error: unknown) => explainUnknownNode(error, only),
   )
@@ -70,8 +76,6 @@ export async function up(
     process.exit(Exit.INTERRUPTED)
   }
   await using network = await starting
-  startMonitor[Symbol.dispose]()
-  using _monitor = monitorOverload(hostOf(network).logger, hostOf(network).metricsOf(only?.join() ?? network.name))
   await using services = await serveConfigured(network, only && { limits: { drain: DRAIN_TIMEOUT_MS } })
   await using _control = only === undefined ? await acceptCommands(network, services, output) : undefined
   const milliseconds = Math.round(performance.now() - started)

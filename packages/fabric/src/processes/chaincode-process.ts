@@ -2,6 +2,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import process from 'node:process'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { Clock, Logger } from '@heddle/api/utilities'
+import { writeLogLine } from '@heddle/api/utilities'
 import type { ChaincodeHandler } from '@heddle/chaincode-node'
 import { DEFAULT_CHAINCODE_LIMITS as LIMITS } from '../chaincode/limits.ts'
 import { RegistrationListener } from '../chaincode/listener.ts'
@@ -60,7 +61,7 @@ export async function startProcess(launch: Launch, chaincode: RegisteredChaincod
       args: address === undefined ? launch.args : [...launch.args, `--peer.address=${address}`],
       env: { ...chaincodeEnvironment(id, mspId), CORE_PEER_ADDRESS: address, ...options.env, ...launch.env },
       // Standard output belongs to the application that hosts the peer.
-      onLine: (line) => process.stderr.write(`[${name} ${mspId}] ${line}\n`),
+      onLine: (line) => writeLogLine(`[${name} ${mspId}] ${line}`),
     })
   } catch (error) {
     await listener?.close()

@@ -1,3 +1,5 @@
+import { inspect } from 'node:util'
+import { writeLogLine } from '@heddle/api/utilities'
 import type { ConnectOptions } from '@heddle/client'
 import { connectionTo, type RemoteTarget } from '@heddle/client/host'
 import { type PeerHost } from '@heddle/sdk'
@@ -35,7 +37,7 @@ export async function relay(app: FastifyInstance, options: RelayOptions): Promis
  * @throws RestError REST_BAD_OPTIONS, REST_LISTEN_FAILED; ConnectError
  */
 export function serveRelay(options: RelayOptions & Omit<ServerOptions, 'tokens' | 'anonymous'>): Promise<HttpServer> {
-  const report = (error: unknown): void => console.error(error)
+  const report = (error: unknown): void => writeLogLine(inspect(error))
   return startServer(options, {
     defaultPort: DEFAULT_PORT,
     hasSignedRequests: true,

@@ -1,3 +1,4 @@
+import { escapeControls, standardError } from '@heddle/api/internal/environment/log-stream'
 import type { Logger, LogLevel } from '@heddle/api/utilities'
 import type { Logger as Pino } from 'pino'
 import { LogLevels } from './log-levels.ts'
@@ -8,12 +9,9 @@ export interface LogOptions {
   readonly level?: LogLevel | 'silent'
   /** The level of each subsystem (`ledger`, `ordering`, `gateway`, ...). */
   readonly subsystems?: Readonly<Record<string, LogLevel | 'silent'>>
-  /** Where lines are written. Default: standard error, which leaves standard output free for results. */
+  /** Where lines are written. Default: standard error, which leaves standard output free for results, and drops lines rather than block. */
   readonly destination?: { write(line: string): void }
 }
-
-/** Maximum amount of output that is buffered while standard error is not writable. */
-const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The fields that every line has. */
 const STANDARD_FIELDS = ['level', 'time', 'msg']
@@ -107,24 +105,18 @@ class PinoLogger implements Logger {
  * with their code, duty and data.
  */
 export async function pinoLogger(options: LogOptions = {}): Promise<Logger> {
-  const { pino, destination, stdSerializers } = await import('pino')
-  const standardError = () => {
-    // Write synchronously, so that a node's last lines before it exits are not lost.
-    const target = destination({ dest: 2, sync: true, maxLength: MAX_BUFFERED_BYTES })
-    // A full disk must not crash the nodes through the log. Health checks report the disk, and buffered lines are
-    // written later.
-    target.on('error', () => {})
-    return target
-  }
+  const { pino, stdSerializers } = await import('pino')
   const settings = {
     level: options.level ?? 'info',
     base: null,
     formatters: { level: (label: string) => ({ level: label }) },
     timestamp: () => `,"time":"${new Date().toISOString()}"`,
     serializers: { error: stdSerializers.errWithCause, err: stdSerializers.errWithCause },
+    // JSON leaves some control characters as they are. Standard error escapes them itself.
+    hooks: options.destination === undefined ? {} : { streamWrite: escapeControls },
   }
   return new PinoLogger(
-    pino(settings, options.destination ?? standardError()),
+    pino(settings, options.destination ?? standardError),
     new LogLevels(settings.level, options.subsystems ?? {}),
   )
 }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, pinoLogger } from '@heddle/sdk'
+import { standardError } from '@heddle/sdk/host'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { text } from '../support/network/asset.fixture.ts'
 
@@ -30,7 +31,7 @@ it.each(['inline', 'worker', 'sandbox'])('%s chaincode handles bad queries, and 
     log += line
     return true
   }
-  const stderr = vi.spyOn(process.stderr, 'write').mockImplementation(write)
+  const stderr = vi.spyOn(standardError, 'write').mockImplementation(write)
   onTestFinished(() => stderr.mockRestore())
   await using network = await createNetwork({
     base: import.meta.url,

@@ -9,6 +9,7 @@ import {
   InstallChaincodeResult,
 } from '@heddle/api/model'
 import { createNetwork } from '@heddle/sdk'
+import { standardError } from '@heddle/sdk/host'
 import { afterEach, expect, it, vi } from 'vitest'
 import { chaincodePackage } from '../../../core/test/support/lifecycle/packages/package.fixture.ts'
 import { text } from '../support/network/asset.fixture.ts'
@@ -23,7 +24,7 @@ const reporting = (mark: string | number): string => `console.log('loaded ${mark
 
 /** Returns a function that lists the marks of the code that has been loaded. */
 function watchLoads(): () => string {
-  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  const write = vi.spyOn(standardError, 'write').mockReturnValue()
   return () => write.mock.calls.map(([line]) => /\] loaded (.)/.exec(String(line))?.[1] ?? '').join('')
 }
 

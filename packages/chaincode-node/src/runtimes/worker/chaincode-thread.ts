@@ -6,7 +6,7 @@ import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/ch
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { interrupted } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable, Clock } from '@heddle/api/utilities'
-import { InFlightMap } from '@heddle/api/utilities'
+import { InFlightMap, writeLogLine } from '@heddle/api/utilities'
 import { compact, type LedgerOperation, type LedgerReply, plainError, restoredError } from '../../shim/ledger-messages.ts'
 import { forEachLine } from './console-lines.ts'
 import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
@@ -86,7 +86,7 @@ export class ChaincodeThread {
     })
     // Standard output belongs to the application, so chaincode output goes to standard error with a prefix that names
     // its source.
-    const print = (line: string): void => void process.stderr.write(`[${setup.name} ${setup.mspId}] ${line}\n`)
+    const print = (line: string): void => writeLogLine(`[${setup.name} ${setup.mspId}] ${line}`)
     for (const stream of [this.worker.stdout, this.worker.stderr]) {
       unrefStream(stream)
       forEachLine(stream, print)

@@ -1,6 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { standardError } from '@heddle/sdk/host'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { BuildContext } from '../../builder.ts'
 import { runOwnBuild } from './own-build.ts'
@@ -17,7 +18,7 @@ it.each([
   ['refuses', 'another failure', ['cp: no such file'], true],
 ])('%s a build with %s', async (verdict, _, lines, writes) => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-build-'))
-  const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  const stderr = vi.spyOn(standardError, 'write').mockReturnValue()
   onTestFinished(async () => {
     stderr.mockRestore()
     await rm(folder, { recursive: true })

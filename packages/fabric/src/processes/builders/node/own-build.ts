@@ -1,6 +1,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
+import { writeLogLine } from '@heddle/api/utilities'
 import type { BuildContext } from '../../builder.ts'
 import { checkInstalled } from './dependencies.ts'
 import { findDependency, findFile, type Manifest } from './manifest.ts'
@@ -46,6 +47,6 @@ export async function runOwnBuild({ name, folder, run }: BuildContext, { scripts
     if (harmful !== undefined && !message.includes(harmful))
       throw new Error(`${message}\nThe compiler's first error: ${harmful}`, { cause: error })
     if (harmless === undefined || harmful !== undefined || writtenAt() === before) throw error
-    process.stderr.write(`[${name}] ignoring compiler errors that do not affect the output, such as: ${harmless}\n`)
+    writeLogLine(`[${name}] ignoring compiler errors that do not affect the output, such as: ${harmless}`)
   }
 }
