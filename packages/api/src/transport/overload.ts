@@ -37,7 +37,7 @@ export const fractionAt = (pressure: number): number => MIN_FRACTION ** Math.min
  * overload manager with scaled triggers.
  */
 class OverloadManager {
-  /** Undefined in an application's process, whose size and delays say nothing about the callers of a node. There is then no pressure. */
+  /** Undefined while no network of the process has a data folder or a configured listener. There is then no pressure. */
   monitor: OverloadMonitor | undefined
   pressure: Pressure = { memory: 0, delay: 0 }
   private readonly watched = new Set<Sheddable>()

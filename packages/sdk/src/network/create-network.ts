@@ -2,6 +2,7 @@ import { isAbsolute } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { suggestion } from '@heddle/api/internal/config/nearest'
+import { standardError } from '@heddle/api/internal/environment/log-stream'
 import { formatAddress } from '@heddle/api/internal/model/address'
 import { missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor'
 import { CLOCK, LOGGER, METRICS, RANDOM } from '@heddle/api/internal/ports/descriptors/environment'
@@ -23,6 +24,7 @@ import { loadConfigFile } from '../config/load-file.ts'
 import { resolveConfig } from '../config/resolve-config.ts'
 import type { NetworkComponents } from './components.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
+import { monitorOverload } from './health/overload-monitor.ts'
 import { Topology } from './hosting/topology.ts'
 import { Network } from './network.ts'
 import type { NetworkServices } from './network-host.ts'
@@ -161,7 +163,8 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
     const network = new Network(components, services)
     const step = { kind: 'starting' as const, activity: 'starting' }
     services.activities.add(step)
-    // First, because a node may replay its blocks or wait for its database for longer than a liveness probe would.
+    await watchProcess(components, options.only?.join() ?? config.name)
+    // Before the nodes, because one may replay its blocks or wait for its database for longer than a liveness probe would.
     const health = await watchHealth(components, network, services)
     await startNodes(components, options.allowMigration === true, (next) => (step.activity = next))
     step.activity = 'starting its services'
@@ -170,6 +173,28 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
     health?.start()
     services.activities.delete(step)
     return network
+  })
+}
+
+/**
+ * Measures the overload of the process, and counts the lines that its log drops.
+ *
+ * @param node the label of the metrics
+ */
+async function watchProcess({ config, topology, scope, environment }: NetworkComponents, node: string): Promise<void> {
+  const { logger, metrics } = environment
+  // A network in memory without listeners is a test, which has no callers to shed.
+  const hasListeners =
+    topology.operations !== undefined || config.services.length + config.peerServices.length + config.authorities.length > 0
+  if (config.folder === undefined && !hasListeners) return
+  const monitor = monitorOverload(logger, metrics, node)
+  const dropped = metrics.counter('heddle_log_dropped_lines_total', 'Lines that standard error could not take.', { node })
+  const count = (lines: number): void => dropped.add(lines)
+  count(0)
+  standardError.onDropped.add(count)
+  scope.own('process monitor', () => {
+    standardError.onDropped.delete(count)
+    monitor[Symbol.dispose]()
   })
 }
 

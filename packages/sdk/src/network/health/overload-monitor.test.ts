@@ -53,7 +53,7 @@ it('reports and logs a process that is too large for its limit, until it is stop
   const [metrics, warn] = [new MemoryMetrics(), vi.fn()]
   {
     using _ = monitorOverload({ ...silentLogger, warn }, metrics)
-    expect(metrics.value('heddle_overload_pressure', { resource: 'memory' })).toBe(2)
+    expect(metrics.value('heddle_overload_pressure', { node: '', resource: 'memory' })).toBe(2)
     expect(warn).toHaveBeenCalledOnce()
   }
   expect(overload.pressure.memory).toBe(0)
@@ -89,7 +89,21 @@ it('collects garbage once when buffers have grown much, however much memory is l
   expect([collects(), collects(), buffer.length > 0]).toEqual([true, false, true])
 })
 
-it("does not measure an application's process", async () => {
+it('measures a program that serves others, until its last network has stopped', async () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
+  const start = () => createNetwork({ organizations: ['Org1'], operations: { port: 0 }, log: { level: 'silent' } })
+  {
+    await using second = await start()
+    await (await start()).stop()
+    const metrics = await (await fetch(`${second.operationsUrl}/metrics`)).text()
+    expect(metrics).toMatch(/^heddle_overload_pressure\{.*resource="memory".*\} [12]/m)
+    expect(metrics).toMatch(/^heddle_log_dropped_lines_total\{.*\} 0$/m)
+    expect(overload.monitor).toBeDefined()
+  }
+  expect([overload.monitor, overload.pressure.memory]).toEqual([undefined, 0])
+})
+
+it('does not measure a test whose network is in memory and has no listeners', async () => {
   vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
   await using _ = await createNetwork({ organizations: ['Org1'] })
   expect([overload.monitor, overload.pressure.memory]).toEqual([undefined, 0])

@@ -4,7 +4,7 @@ import { memoryLimit } from '@heddle/api/internal/config/memory-limit'
 import { collectGarbage } from '@heddle/api/internal/environment/garbage-collector'
 import { type OverloadMonitor, overload } from '@heddle/api/internal/transport/overload'
 import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
-import { countRefusal } from '@heddle/api/transport'
+import { countRefusal, withLabels } from '@heddle/api/transport'
 import type { Logger, Metrics } from '@heddle/api/utilities'
 
 const INTERVAL_MS = 50
@@ -44,20 +44,35 @@ const COLLECTION_INTERVAL_MS = 5_000
 const COLLECTION_BUFFER_BYTES = 256 << 20
 const WARNING_INTERVAL_MS = 60_000
 
+/** Where measurements are reported. */
+interface Reporter {
+  readonly logger: Logger
+  readonly metrics: Metrics
+}
+
+const reporters = new Set<Reporter>()
+let timer: NodeJS.Timeout | undefined
+
 /**
- * Measures the memory of this process and the delay of its event loop, and makes its nodes shed load while either is too high. The
- * `heddle` command calls this. Call it once, and only in a process that does nothing but run nodes, because the nodes would otherwise
- * refuse calls whenever the rest of the program is large or busy.
+ * Measures the memory of this process and the delay of its event loop, and makes its nodes shed load while either is too high. A network
+ * does this by itself if it has a data folder or configured listeners. Call it for any other network that serves clients. All callers share
+ * one monitor, which runs until the last result is disposed.
  *
+ * @param node the value of the label `node` of the metrics
  * @throws ConfigError CONFIG_INVALID if the environment variable HEDDLE_MEMORY_LIMIT is not a size
  */
-export function monitorOverload(logger: Logger, metrics: Metrics): Disposable {
-  const monitor = new ProcessMonitor(logger, metrics)
-  const timer = setInterval(() => monitor.onTimer(), INTERVAL_MS).unref()
-  monitor.onTimer()
-  overload.monitor = monitor
+export function monitorOverload(logger: Logger, metrics: Metrics, node = ''): Disposable {
+  const monitor = reporters.size === 0 ? new ProcessMonitor() : undefined
+  const reporter = { logger, metrics: withLabels(metrics, { node }) }
+  reporters.add(reporter)
+  if (monitor !== undefined) {
+    timer = setInterval(() => monitor.onTimer(), INTERVAL_MS).unref()
+    monitor.onTimer()
+    overload.monitor = monitor
+  }
   return {
     [Symbol.dispose]() {
+      if (!reporters.delete(reporter) || reporters.size > 0) return
       clearInterval(timer)
       overload.monitor = undefined
       overload.update({ memory: 0, delay: 0 }, 0)
@@ -75,11 +90,6 @@ class ProcessMonitor implements OverloadMonitor {
   private peak = { use: 0, at: 0 }
   private warnedAt = Number.NEGATIVE_INFINITY
 
-  constructor(
-    private readonly logger: Logger,
-    private readonly metrics: Metrics,
-  ) {}
-
   onTimer(): void {
     this.measure()
     this.timerRanAt = this.measuredAt
@@ -90,7 +100,7 @@ class ProcessMonitor implements OverloadMonitor {
   }
 
   countClosedConnection(): void {
-    countRefusal(this.metrics, 'connections')
+    for (const { metrics } of reporters) countRefusal(metrics, 'connections')
   }
 
   private measure(): void {
@@ -100,11 +110,12 @@ class ProcessMonitor implements OverloadMonitor {
     this.measuredAt = performance.now()
     const help = 'How far the process is overloaded. Above 0 it sheds anonymous callers, and above 1 members too.'
     for (const [resource, value] of Object.entries(pressure))
-      this.metrics.gauge('heddle_overload_pressure', help, { resource }).set(value)
+      for (const { metrics } of reporters) metrics.gauge('heddle_overload_pressure', help, { resource }).set(value)
     if (pressure.memory > 0 && now - this.warnedAt > WARNING_INTERVAL_MS) {
       this.warnedAt = now
       const fields = { pressure: pressure.memory, limitBytes: this.limit }
-      this.logger.warn(fields, 'memory is short, so the node sheds load; unless it is being flooded, give it more memory')
+      for (const { logger } of reporters)
+        logger.warn(fields, 'memory is short, so the node sheds load; unless it is being flooded, give it more memory')
     }
     overload.update(pressure, elapsedMs)
   }
