@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmod } from 'node:fs/promises'
 import type { AuthorityHost, AuthorityServer } from '@heddle/api/certificate-authority'
-import { readFile, type Timer } from '@heddle/api/utilities'
+import { hostsOfListener, readFile, type Timer } from '@heddle/api/utilities'
 import { type IssuedCertificate, isRenewalDue, presentedCertificate } from '@heddle/identity-x509'
 import { Authorities } from './authorities.ts'
 import { CrlPublisher } from './crl-publisher.ts'
@@ -56,7 +56,12 @@ export async function serveCertificateAuthority(host: AuthorityHost, options: Op
     }
     await context.crlPublisher.settled()
     const certificate = new ListenerCertificate(host, settings, authorities)
-    const listener = await Listener.listen(host.listen, certificate.current, { context, limits, logger, metrics, name })
+    const sites = {
+      hosts: hostsOfListener(host.listen.host, [name, ...host.hosts]),
+      origins: 'none',
+      hostSetting: 'ca.address',
+    } as const
+    const listener = await Listener.listen(host.listen, certificate.current, { context, limits, logger, metrics, name, sites })
     certificate.startRenewal((tls) => listener.rotate(tls))
     logger.info({ port: listener.port }, 'CA service started')
     let stopped: Promise<void> | undefined

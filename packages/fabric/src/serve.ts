@@ -162,8 +162,8 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
     for (const orderer of network.orderers) {
       const open = await listen(orderer, 'orderer', (bindTls) => ordererMethods(orderer, { now, bindTls, concurrency }))
       if (open === undefined) continue
-      const { tls, admin = network.config.services.find(({ name }) => name === orderer.name)?.admin?.listen } =
-        endpoint(orderer.name, 'orderer') ?? {}
+      const configured = network.config.services.find(({ name }) => name === orderer.name)?.admin
+      const { tls, admin = configured?.listen } = endpoint(orderer.name, 'orderer') ?? {}
       if (admin === undefined) continue
       // Imported lazily, because node:http also loads Node's whole HTTP client, which slows startup.
       const { AdminServer } = await import('./participation/admin-server.ts')
@@ -175,6 +175,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
           orderer,
           ...admin,
           ...security,
+          names: configured === undefined ? [] : [configured.address.host],
           isCaShared: hasClients,
           logger,
         }),

@@ -11,10 +11,11 @@ import { eventRoutes } from './routes/events.ts'
 import { ledgerRoutes } from './routes/ledger.ts'
 import { openApiRoute } from './routes/openapi.ts'
 import { stateRoutes } from './routes/state.ts'
+import { guardMountedRoutes, type MountedSites } from './sites.ts'
 import { type Authenticator, bearerTokens, type TokenOption } from './tokens.ts'
 
 /** The options of {@link restApi}. Give either `tokens` or `identify`. */
-export interface RestApiOptions {
+export interface RestApiOptions extends MountedSites {
   /** The peer to serve: `network.peer(NAME).host`. */
   readonly peer: PeerHost
   readonly tokens?: readonly TokenOption[]
@@ -27,13 +28,15 @@ export interface RestApiOptions {
 
 /**
  * A Fastify plugin with the routes of the REST gateway: `app.register(restApi, { prefix: '/ledger', peer, tokens })`. The application is
- * responsible for TLS, the size of bodies, and for cross-site requests if `identify` relies on cookies.
+ * responsible for TLS, the size of bodies and CORS. The routes refuse the pages of other sites.
  *
  * @throws RestError REST_BAD_OPTIONS
  */
-export async function restApi(app: FastifyInstance, { peer, tokens, identify }: RestApiOptions): Promise<void> {
+export async function restApi(app: FastifyInstance, options: RestApiOptions): Promise<void> {
+  const { peer, tokens, identify } = options
   if ((tokens === undefined) === (identify === undefined))
     throw new RestError('REST_BAD_OPTIONS', 'give either tokens or identify')
+  guardMountedRoutes(app, options)
   const callers = new WeakMap<ClientIdentity, Caller>()
   const identified: Authenticator = async (request) => {
     const identity = await identify!(request)

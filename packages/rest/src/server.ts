@@ -1,17 +1,18 @@
 import { readFile } from 'node:fs/promises'
 import type { Server } from 'node:https'
-import { type AddressInfo, isIP } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import type { TlsOptions } from 'node:tls'
 import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
 import { ConnectionLimit, decodePem, scaledToMemory } from '@heddle/api/utilities'
 import type { PeerHost } from '@heddle/sdk'
 import { createScreenedServer, formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
-import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
+import Fastify, { type FastifyInstance } from 'fastify'
 import { RestError } from './errors.ts'
 import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
 import type { ServerOptions } from './options.ts'
 import { refuseConnection, sendProblem } from './problem.ts'
+import { checkSite } from './sites.ts'
 import { type Authenticator, badOption, bearerTokens, callerFor, pathOf } from './tokens.ts'
 
 /** A listening server. */
@@ -79,7 +80,8 @@ export async function startServer(
     throw new RestError('REST_NOT_FOUND', `there is no route ${method} ${url.slice(0, 300)}`)
   })
   await app.register(helmet, { contentSecurityPolicy: { useDefaults: false, directives: CONTENT_SECURITY_POLICY }, hsts: false })
-  app.addHook('onRequest', async (request) => checkSite(request, options))
+  const hosts = [host, ...(options.address === undefined ? [] : [parseAddress(options.address).host]), ...(options.hosts ?? [])]
+  app.addHook('onRequest', async (request) => checkSite(request, hosts, origins))
   if (origins.length > 0)
     await app.register(cors, { origin: [...origins], exposedHeaders: ['idempotent-replayed', 'retry-after'] })
   await addRoutes(app)
@@ -150,20 +152,4 @@ async function withTls(settings: object, tls: NonNullable<ServerOptions['tls']>,
   } catch (cause) {
     throw badOption('tls', cause)
   }
-}
-
-/**
- * A page of another site can send requests to this machine, and read the answers if its own name resolves here (DNS rebinding). The first
- * shows in Origin and the second in Host. An IP address cannot be rebound.
- */
-function checkSite({ hostname, headers }: FastifyRequest, { host, address, hosts = [], origins = [] }: ServerOptions): void {
-  const name = hostname.replace(/^\[|\]$/g, '').toLowerCase()
-  if (
-    isIP(name) === 0 &&
-    ![host, address && parseAddress(address).host, 'localhost', ...hosts].some((each) => each?.toLowerCase() === name)
-  )
-    throw new RestError('REST_BAD_ORIGIN', `the server does not answer for the host ${name.slice(0, 250)}; add it to hosts`)
-  const { origin } = headers
-  if (origin !== undefined && !origins.includes(origin) && URL.parse(origin)?.host !== headers.host)
-    throw new RestError('REST_BAD_ORIGIN', `pages of ${origin.slice(0, 250)} may not call this server; add the site to origins`)
 }

@@ -79,3 +79,4 @@ export { ConnectionOptionReader, type Secret, secretSchema, type TlsOptions, tls
 export type { QueuedTurn } from '../transport/fair-scheduler.ts'
 export { type BudgetCaller, RequestBudget, type Reservation } from '../transport/request-budget.ts'
 export { serverNameOf } from '../transport/server-name.ts'
+export { type AllowedSites, foreignSite, hostsOfListener } from '../transport/site-check.ts'

@@ -6,9 +6,11 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
 import {
+  type AllowedSites,
   anonymous,
   ConnectionLimit,
   FairPool,
+  foreignSite,
   type Lease,
   type Logger,
   type Metrics,
@@ -41,6 +43,7 @@ interface ListenerDeps {
   readonly logger: Logger
   readonly metrics: Metrics
   readonly name: string
+  readonly sites: AllowedSites
 }
 
 /**
@@ -169,6 +172,8 @@ export class Listener {
     // The slot is held until a listing has been read.
     using _ = { [Symbol.dispose]: () => slot?.release() }
     try {
+      const refusal = foreignSite(request, this.deps.sites)
+      if (refusal !== undefined) throw new Failure(403, Code.UNKNOWN, refusal)
       if (route === undefined || url === undefined) throw new Failure(404, Code.UNKNOWN, 'no such endpoint')
       const endpoint = ROUTES.get(route.path)![method]
       if (endpoint === undefined) throw new Failure(405, Code.METHOD_NOT_ALLOWED, `Method ${method} is not allowed`)

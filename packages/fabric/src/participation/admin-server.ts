@@ -3,7 +3,7 @@ import { createServer as createSecureServer, type Server as SecureServer } from 
 import type { AddressInfo, Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
 import type { Logger } from '@heddle/api/utilities'
-import { ConnectionLimit } from '@heddle/api/utilities'
+import { type AllowedSites, ConnectionLimit, foreignSite, hostsOfListener } from '@heddle/api/utilities'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
 import type { Orderer } from '@heddle/sdk'
 import { isLoopbackAddress } from '@heddle/sdk/host'
@@ -27,6 +27,8 @@ export interface AdminServerOptions {
    * certificate must then name an administrator or this orderer.
    */
   readonly isCaShared?: boolean
+  /** The host names under which the listener is advertised. */
+  readonly names?: readonly string[]
   readonly logger: Logger
 }
 
@@ -44,11 +46,17 @@ export class AdminServer {
   private readonly orderer: Orderer
   private readonly logger: Logger
   private readonly isCaShared: boolean
+  private readonly sites: AllowedSites
   private readonly server: Server | SecureServer
   /** All sockets, including those still in the handshake, which node:http does not track yet. */
   private readonly sockets = new Set<Socket>()
 
-  private constructor({ orderer, logger, tls, isCaShared = false }: AdminServerOptions) {
+  private constructor({ orderer, host, names = [], logger, tls, isCaShared = false }: AdminServerOptions) {
+    this.sites = {
+      hosts: hostsOfListener(host, [orderer.name, ...names]),
+      origins: 'none',
+      hostSetting: `services.${orderer.name}.admin.address`,
+    }
     this.orderer = orderer
     this.isCaShared = isCaShared
     this.logger = logger.child({ subsystem: 'admin', node: orderer.name })
@@ -130,6 +138,8 @@ export class AdminServer {
     const by = nameOf(request)
     let answer: HttpResponse
     try {
+      const refusal = foreignSite(request, this.sites)
+      if (refusal !== undefined) throw new HttpError(403, refusal)
       if (request.socket instanceof TLSSocket) checkAdministrator(request.socket, this.isCaShared)
       answer = await participation(this.orderer, request)
     } catch (error) {

@@ -7,11 +7,12 @@ import type { FastifyInstance } from 'fastify'
 import { RestError } from '../errors.ts'
 import type { ServerOptions } from '../options.ts'
 import { type HttpServer, startServer } from '../server.ts'
+import { guardMountedRoutes, type MountedSites } from '../sites.ts'
 import { RelayPolicy, type Served } from './policy.ts'
 import { relayRoutes, type Upstream } from './routes.ts'
 
 /** The options of {@link relay}. */
-export interface RelayOptions extends Served {
+export interface RelayOptions extends Served, MountedSites {
   /** A peer in this process (`network.peer(NAME).host`), or any remote target of `connect`: Heddle's or Fabric's peers, with failover. */
   readonly peer: PeerHost | RemoteTarget
   /** For a remote target, the options of `connect` that select and reach its peers. The relay has no ledger identity. */
@@ -27,6 +28,7 @@ const DEFAULT_PORT = 7090
  * @throws RestError REST_BAD_OPTIONS; ConnectError
  */
 export async function relay(app: FastifyInstance, options: RelayOptions): Promise<void> {
+  guardMountedRoutes(app, options)
   await addRelay(app, options, (err) => app.log.error({ err }, 'a request failed unexpectedly'))
 }
 

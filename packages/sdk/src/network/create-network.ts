@@ -231,9 +231,9 @@ async function watchHealth(
   const { serveOperations } = await import('./health/operations-server.ts')
   const channels = () =>
     [...network.peers, ...network.orderers].flatMap((node) => node.status().channels.map(({ channel }) => channel))
-  const server = await serveOperations(operations.listen, { ...environment, channels, check: () => health.check() })
-  scope.own('operations endpoint', () => server.close())
   const { host, port } = operations.address
+  const server = await serveOperations(operations.listen, { ...environment, channels, check: () => health.check() }, [host])
+  scope.own('operations endpoint', () => server.close())
   services.operations = { port: server.port, url: `http://${formatAddress({ host, port: port || server.port })}` }
   return health
 }

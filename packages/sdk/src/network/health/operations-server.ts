@@ -5,7 +5,7 @@ import { isLoopbackAddress } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { requestScheduler } from '@heddle/api/transport'
 import type { Clock, Logger, Metrics } from '@heddle/api/utilities'
-import { ConnectionLimit } from '@heddle/api/utilities'
+import { ConnectionLimit, foreignSite, hostsOfListener } from '@heddle/api/utilities'
 import type { LogLevels } from '../../observability/log-levels.ts'
 import {
   OPERATIONS_MAX_BODY_CHARS,
@@ -57,19 +57,26 @@ export interface OperationsDeps {
  * problems do not fail `/healthz`, because restarting the node would not solve them, and might remove what is left of a
  * quorum. etcd separates `/livez` and `/readyz` in the same way.
  *
- * The endpoint has no authentication, so log levels can be changed only from the local machine.
+ * The endpoint has no authentication, so log levels can be changed only from the local machine, and never by a web page.
  *
+ * @param names the host names under which the endpoint is advertised
  * @throws NetworkError NETWORK_PORT_UNAVAILABLE
  */
 export async function serveOperations(
   { port, host }: { readonly port: number; readonly host: string },
   deps: OperationsDeps,
+  names: readonly string[] = [],
 ): Promise<OperationsServer> {
+  const sites = { hosts: hostsOfListener(host, names), origins: 'none', hostSetting: 'operations.address' } as const
   const server = createServer(
     { maxHeaderSize: OPERATIONS_MAX_HEADER_BYTES, requestTimeout: OPERATIONS_REQUEST_TIMEOUT_MS },
     (request, response) => {
       turnOf(response)
-        .then(() => handleRequest(request, deps))
+        .then(() => {
+          // Probes and scrapes use any name. Log levels are changed from this machine, so a page there must not pass for the operator.
+          const refusal = foreignSite(request, request.url?.startsWith('/logspec') ? { ...sites, hosts: names } : sites)
+          return refusal === undefined ? handleRequest(request, deps) : json(403, { error: refusal })
+        })
         .catch((error: unknown) => {
           deps.logger.error({ err: error, url: request.url }, 'operations request failed')
           return json(500, { error: 'internal error' })

@@ -1,0 +1,42 @@
+import { type AllowedSites, foreignSite, hostsOfListener } from '@heddle/api/utilities'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { RestError } from './errors.ts'
+
+/** The sites that may call routes which an application mounts on its own server. */
+export interface MountedSites {
+  /**
+   * The host names under which clients reach the application, besides `localhost` and IP addresses. By default, there are no others while
+   * the application listens on loopback, and any name is accepted otherwise.
+   */
+  readonly hosts?: readonly string[]
+  /** The origins of other sites whose pages may call the routes, besides those that the application's CORS hook allows. */
+  readonly origins?: readonly string[]
+}
+
+/** @throws RestError REST_BAD_ORIGIN */
+export function checkSite(request: FastifyRequest, hosts: AllowedSites['hosts'], origins: readonly string[]): void {
+  const refusal = foreignSite(request.raw, { hosts, origins, hostSetting: 'hosts' })
+  if (refusal !== undefined) throw new RestError('REST_BAD_ORIGIN', refusal)
+}
+
+/**
+ * Makes the routes of a scope in an application's server refuse the pages of other sites.
+ *
+ * @throws RestError REST_BAD_OPTIONS
+ */
+export function guardMountedRoutes(app: FastifyInstance, { hosts, origins = [] }: MountedSites): void {
+  for (const [name, list = []] of Object.entries({ hosts, origins }))
+    if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
+      throw new RestError('REST_BAD_OPTIONS', `${name}: expected an array of strings`)
+  app.addHook('onRequest', async (request, reply) => {
+    const bound = app.server.address()
+    const listenHost = typeof bound === 'object' && bound !== null ? bound.address : 'localhost'
+    checkSite(request, hosts ?? hostsOfListener(listenHost, []), [...origins, ...allowedByCors(request, reply)])
+  })
+}
+
+/** An application that allows a site by CORS has decided to serve it. As in a browser, a wildcard does not cover requests with cookies. */
+function allowedByCors({ headers: { origin, cookie } }: FastifyRequest, reply: FastifyReply): readonly string[] {
+  const allowed = reply.getHeader('access-control-allow-origin')
+  return origin !== undefined && (allowed === origin || (allowed === '*' && cookie === undefined)) ? [origin] : []
+}
