@@ -36,7 +36,6 @@ export async function restApi(app: FastifyInstance, options: RestApiOptions): Pr
   const { peer, tokens, identify } = options
   if ((tokens === undefined) === (identify === undefined))
     throw new RestError('REST_BAD_OPTIONS', 'give either tokens or identify')
-  guardMountedRoutes(app, options)
   const callers = new WeakMap<ClientIdentity, Caller>()
   const identified: Authenticator = async (request) => {
     const identity = await identify!(request)
@@ -45,20 +44,23 @@ export async function restApi(app: FastifyInstance, options: RestApiOptions): Pr
     return callers.get(identity)!
   }
   const report = (err: unknown) => app.log.error({ err }, 'a request failed unexpectedly')
-  await addRoutes(app, tokens === undefined ? identified : await bearerTokens(peer, tokens, undefined), report)
+  await addRoutes(app, tokens === undefined ? identified : await bearerTokens(peer, tokens, undefined), report, options)
 }
 
 /**
  * Adds the routes to a Fastify scope of their own. All requests in the scope are authenticated, and all errors are problems.
  *
  * @param report receives unexpected errors
+ * @param sites applies to an application's server. One from `startServer` has checked the site already.
  * @returns the function with which further routes of the scope find their caller
  */
 export async function addRoutes(
   app: FastifyInstance,
   authenticate: Authenticator,
   report: (error: unknown) => void,
+  sites: MountedSites = {},
 ): Promise<CallerOf> {
+  guardMountedRoutes(app, sites)
   const callers = new WeakMap<FastifyRequest, Caller>()
   const callerOf: CallerOf = (request) => callers.get(request)!
   app.setErrorHandler((error, _request, reply) => sendProblem(error, reply, report))

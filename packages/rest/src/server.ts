@@ -12,7 +12,7 @@ import { RestError } from './errors.ts'
 import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
 import type { ServerOptions } from './options.ts'
 import { refuseConnection, sendProblem } from './problem.ts'
-import { checkSite } from './sites.ts'
+import { guardServer } from './sites.ts'
 import { type Authenticator, badOption, bearerTokens, callerFor, pathOf } from './tokens.ts'
 
 /** A listening server. */
@@ -81,7 +81,7 @@ export async function startServer(
   })
   await app.register(helmet, { contentSecurityPolicy: { useDefaults: false, directives: CONTENT_SECURITY_POLICY }, hsts: false })
   const hosts = [host, ...(options.address === undefined ? [] : [parseAddress(options.address).host]), ...(options.hosts ?? [])]
-  app.addHook('onRequest', async (request) => checkSite(request, hosts, origins))
+  guardServer(app, hosts, origins)
   if (origins.length > 0)
     await app.register(cors, { origin: [...origins], exposedHeaders: ['idempotent-replayed', 'retry-after'] })
   await addRoutes(app)

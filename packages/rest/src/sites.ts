@@ -13,8 +13,16 @@ export interface MountedSites {
   readonly origins?: readonly string[]
 }
 
+const GUARDED = Symbol('guarded')
+
+/** Makes all routes of Heddle's own server refuse the pages of other sites. */
+export function guardServer(app: FastifyInstance, hosts: readonly string[], origins: readonly string[]): void {
+  app.decorate(GUARDED, true)
+  app.addHook('onRequest', async (request) => checkSite(request, hosts, origins))
+}
+
 /** @throws RestError REST_BAD_ORIGIN */
-export function checkSite(request: FastifyRequest, hosts: AllowedSites['hosts'], origins: readonly string[]): void {
+function checkSite(request: FastifyRequest, hosts: AllowedSites['hosts'], origins: readonly string[]): void {
   const refusal = foreignSite(request.raw, { hosts, origins, hostSetting: 'hosts' })
   if (refusal !== undefined) throw new RestError('REST_BAD_ORIGIN', refusal)
 }
@@ -25,6 +33,7 @@ export function checkSite(request: FastifyRequest, hosts: AllowedSites['hosts'],
  * @throws RestError REST_BAD_OPTIONS
  */
 export function guardMountedRoutes(app: FastifyInstance, { hosts, origins = [] }: MountedSites): void {
+  if (app.hasDecorator(GUARDED)) return
   for (const [name, list = []] of Object.entries({ hosts, origins }))
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw new RestError('REST_BAD_OPTIONS', `${name}: expected an array of strings`)

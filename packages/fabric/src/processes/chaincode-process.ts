@@ -1,5 +1,4 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
-import process from 'node:process'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { writeLogLine } from '@heddle/api/utilities'

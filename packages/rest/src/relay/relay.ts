@@ -28,7 +28,6 @@ const DEFAULT_PORT = 7090
  * @throws RestError REST_BAD_OPTIONS; ConnectError
  */
 export async function relay(app: FastifyInstance, options: RelayOptions): Promise<void> {
-  guardMountedRoutes(app, options)
   await addRelay(app, options, (err) => app.log.error({ err }, 'a request failed unexpectedly'))
 }
 
@@ -49,6 +48,7 @@ export function serveRelay(options: RelayOptions & Omit<ServerOptions, 'tokens' 
 }
 
 async function addRelay(app: FastifyInstance, options: RelayOptions, report: (error: unknown) => void): Promise<void> {
+  guardMountedRoutes(app, options)
   const policy = new RelayPolicy(options)
   relayRoutes(app, await upstreamOf(app, options), policy, report)
 }
