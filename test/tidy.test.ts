@@ -17,6 +17,21 @@ describe('every rule has one home', () => {
     expect(matching(shipped, folders)).toEqual(['api/files/data-folder.ts'])
   })
 
+  it('one function lists folders, so that foreign entries are ignored everywhere', () => {
+    const listing = shippedBelow('storage', 'core', 'sdk/ledger-tools', 'sdk/network', 'sdk/nodes', 'sdk/governance')
+    const unfiltered = listing.filter(({ code }) => !code.includes('isForeignEntry('))
+    // One protects everything in a folder. The others accept only the names of LevelDB's files.
+    expect(matching(unfiltered, /\breaddir(?:Sync)?\(/).sort()).toEqual([
+      'sdk/ledger-tools/verify/stored-state.ts',
+      'storage/disk/private-folder.ts',
+      'storage/level/table-check.ts',
+    ])
+  })
+
+  it('one function checks the site of an HTTP request', () => {
+    expect(matching(shipped, /sec-fetch-site|\bheaders\.origin\b/)).toEqual(['api/transport/site-check.ts'])
+  })
+
   it('one loop sends an envelope to orderers in turn, and one sends it to all', () => {
     const loop =
       /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/

@@ -1,13 +1,15 @@
 // test/system/packages runs the published command with npm and pnpm.
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 
 const PROGRAM = join(import.meta.dirname, '../bin/create-heddle.js')
 const cwd = mkdtempSync(join(tmpdir(), 'create-heddle-'))
 writeFileSync(join(cwd, 'mine.txt'), '')
+// The command reads what is packed with it.
+beforeAll(() => void execFileSync(process.execPath, [join(import.meta.dirname, '../../../scripts/pack-starter.ts')]))
 afterAll(() => rmSync(cwd, { recursive: true }))
 
 function create(args: string[], node = process.versions.node) {

@@ -38,10 +38,16 @@ export function guardMountedRoutes(app: FastifyInstance, { hosts, origins = [] }
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw new RestError('REST_BAD_OPTIONS', `${name}: expected an array of strings`)
   app.addHook('onRequest', async (request, reply) => {
-    const bound = app.server.address()
-    const listenHost = typeof bound === 'object' && bound !== null ? bound.address : 'localhost'
-    checkSite(request, hosts ?? hostsOfListener(listenHost, []), [...origins, ...allowedByCors(request, reply)])
+    checkSite(request, hosts ?? defaultHosts(app, request), [...origins, ...allowedByCors(request, reply)])
   })
+}
+
+function defaultHosts({ server }: FastifyInstance, { socket }: FastifyRequest): AllowedSites['hosts'] {
+  const bound = server.address()
+  // Only a proxy reaches a Unix socket.
+  if (typeof bound === 'string') return 'any'
+  // An instance that does not listen gets its requests from another server, or from `inject`.
+  return hostsOfListener(bound?.address ?? socket.localAddress ?? 'localhost', [])
 }
 
 /** An application that allows a site by CORS has decided to serve it. As in a browser, a wildcard does not cover requests with cookies. */

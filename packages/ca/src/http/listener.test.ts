@@ -18,3 +18,18 @@ it('evicts incomplete requests when their memory runs out, and serves a new call
   expect(String(answer)).toMatch(/^HTTP.1.1 503.*Retry-After: 1.*Connection: close.*too much memory/s)
   expect((await ca.raw('GET', '/cainfo')).status).toBe(200)
 })
+
+it.each([
+  ['host: localhost', 200],
+  ['host: other.test', 403],
+  ['host: localhost\r\norigin: https://other.test', 403],
+])('answers a request with %j with %i', async (headers, status) => {
+  const ca = await TestService.start()
+  const socket = connect({ port: ca.port, host: '127.0.0.1', rejectUnauthorized: false })
+  onTestFinished(() => {
+    socket.destroy()
+    return ca.server.stop()
+  })
+  socket.write(`GET /cainfo HTTP/1.1\r\n${headers}\r\n\r\n`)
+  expect(String(await once(socket, 'data'))).toMatch(new RegExp(`^HTTP.1.1 ${status}`))
+})

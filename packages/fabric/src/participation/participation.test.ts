@@ -73,6 +73,10 @@ describe('channel participation', () => {
     const { status, body: text } = await call(method, path, options, body)
     return { status, json: text.length === 0 ? undefined : JSON.parse(text.toString()) }
   }
+
+  it.each([{ host: 'other.test' }, { origin: 'http://other.test' }])('refuses a web page that sends %j', async (headers) => {
+    expect((await json('DELETE', `${CHANNELS}/main`, { headers })).status).toBe(403)
+  })
   const post = (parts: Parameters<typeof form>[0], method = 'POST') => {
     const { body, type } = form(parts)
     return json(method, CHANNELS, { headers: { 'content-type': type } }, body)

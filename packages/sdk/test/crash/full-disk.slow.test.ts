@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { SPACE_PROBE_FILE } from '@heddle/api/internal/files/data-folder'
+import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import type { Disk, DiskFile, OpenOptions } from '@heddle/api/utilities'
 import { DiskError } from '@heddle/api/utilities'
 import { createNetwork, type Network, Tokens } from '@heddle/sdk'
@@ -23,12 +24,16 @@ const common = {
 /** A disk that refuses every append while it is full, as under a quota. */
 class FillingDisk extends MemoryDisk {
   isFull = false
+  /** The code of another error of the system, with which every append fails. */
+  failure: string | undefined
 
   override async open(path: string, options?: OpenOptions): Promise<DiskFile> {
     const file = await super.open(path, options)
     const append = file.append.bind(file)
     file.append = (chunks) => {
       if (this.isFull) throw new DiskError('DISK_FULL', `cannot write ${path}`)
+      if (this.failure !== undefined)
+        throw diskError(Object.assign(new Error(this.failure), { code: this.failure }), 'write', path)
       return append(chunks)
     }
     return file
@@ -67,6 +72,41 @@ it.each([
   expect(text(await contract.evaluate('get', 'before'))).toBe('1')
   // The transaction that was sent while the disk was full may still be ordered, so both heights can grow.
   await expect.poll(() => network.orderer(ORDERER).height('main')! - network.peer(PEER).height('main')!).toBe(0)
+})
+
+it.each([
+  { node: PEER, ordering: 'solo', orderers: 1, code: 'EMFILE' },
+  { node: PEER, ordering: 'solo', orderers: 1, code: 'EROFS' },
+  { node: ORDERER, ordering: 'solo', orderers: 1, code: 'EIO' },
+  { node: ORDERER, ordering: 'raft', orderers: 1, code: 'EIO' },
+  { node: ORDERER, ordering: 'kafka', orderers: 1, code: 'ENOMEM' },
+  { node: ORDERER, ordering: 'bft', orderers: 4, code: 'ENFILE' },
+] as const)('$node halts at $code, and resumes when that has passed, under $ordering', async ({ node, code, ...ordering }) => {
+  const disk = new FillingDisk()
+  await using network = await createNetwork({ ...common, ...ordering, operations: { port: 0 }, overrides: withDisk(node, disk) })
+  const contract = network.gateway('Org1').contract('asset')
+  await contract.submit('put', 'before', '1')
+  disk.failure = code
+  contract.submit('put', 'during', '1').catch(() => {})
+  await expect.poll(() => probe(network, '/readyz')).toMatch(/^503 .*channel main halted/)
+
+  disk.failure = undefined
+  await expect.poll(() => probe(network, '/readyz')).toMatch(/^200/)
+  await contract.submit('put', 'after', '1')
+  expect(text(await contract.evaluate('get', 'before'))).toBe('1')
+})
+
+it('a node is not restarted while its disk keeps failing, because it could not start', async () => {
+  const [disk, clock] = [new FillingDisk(), new ManualClock()]
+  await using network = await createNetwork({ ...common, clock, overrides: withDisk(PEER, disk) })
+  disk.failure = 'EIO'
+  await expect(network.gateway('Org1').contract('asset').submit('put', 'a', '1')).rejects.toThrow()
+  const open = vi.spyOn(disk, 'open')
+  await clock.advance(5_000)
+  expect([new Set(open.mock.calls.map(([path]) => path)), network.peer(PEER).running]).toEqual([
+    new Set([SPACE_PROBE_FILE]),
+    true,
+  ])
 })
 
 it('a node that is stopped while it waits for room stays stopped', async () => {

@@ -63,6 +63,13 @@ describe("Fabric's snapshots", () => {
     expect(info).toEqual((await openSnapshotFolder(FABRIC_SNAPSHOT)).info)
   })
 
+  it('are exported into a folder that has only foreign entries', async () => {
+    const output = await temporaryFolder()
+    await writeFile(join(output, '.DS_Store'), '')
+    await exportSnapshot(FABRIC_LEDGER, { block: 37, output })
+    expect(await filesIn(output)).toEqual({ ...(await filesIn(FABRIC_SNAPSHOT)), '.DS_Store': Buffer.alloc(0) })
+  })
+
   it('give the flags and commit hashes of the later blocks, and then the next snapshot', async () => {
     const blocks = await laterBlocks()
     expect(await verifyFolder(blocks, { snapshot: FABRIC_SNAPSHOT })).toMatchObject({

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { get } from 'node:http'
 import { noMetrics, silentLogger, systemClock } from '@heddle/api/utilities'
 import { expect, it, onTestFinished } from 'vitest'
 import { serveOperations } from './operations-server.ts'
@@ -25,4 +27,20 @@ it.each([
   const server = await serveOperations({ host: '127.0.0.1', port: 0 }, deps)
   onTestFinished(() => server.close())
   expect((await fetch(`http://127.0.0.1:${server.port}${path}`)).status).toBe(status)
+})
+
+it.each([
+  ['127.0.0.1', '/metrics', { host: 'other.test' }, 403],
+  ['127.0.0.1', '/healthz', { host: 'advertised.example.com:9443' }, 200],
+  ['127.0.0.1', '/healthz', { origin: 'http://other.test' }, 403],
+  ['0.0.0.0', '/healthz', { host: '10.42.0.7:9443' }, 200],
+  ['0.0.0.0', '/readyz', { host: 'peer0.buyer.svc.cluster.local:9443' }, 200],
+  ['0.0.0.0', '/readyz', { host: 'other.test', origin: 'http://other.test' }, 403],
+  ['0.0.0.0', '/logspec', { host: 'other.test' }, 403],
+])('on %s, %s with the headers %j is %i', async (host, path, headers, status) => {
+  const deps = { clock: systemClock, logger: silentLogger, metrics: noMetrics, check: () => [], channels: () => [] }
+  const server = await serveOperations({ host, port: 0 }, deps, ['advertised.example.com'])
+  onTestFinished(() => server.close())
+  const [response] = await once(get({ host: '127.0.0.1', port: server.port, path, headers, agent: false }), 'response')
+  expect(response.resume().statusCode).toBe(status)
 })

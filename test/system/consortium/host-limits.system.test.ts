@@ -1,0 +1,136 @@
+// Two organizations commit transactions on an ordinary host: 1,024 open files, a client that leaks connections, and logs that nothing reads.
+
+import assert from 'node:assert/strict'
+import { closeSync, constants, openSync, readSync } from 'node:fs'
+import { appendFile, writeFile } from 'node:fs/promises'
+import { connect } from 'node:net'
+import { loadConfigFile } from '@heddle/sdk'
+import { beforeAll } from 'vitest'
+import { connectTo } from '../../../packages/cli/dist/network/client.js'
+import { Child } from '../../../packages/testkit/src/child.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePortRange } from '../support/ports.ts'
+import { sequence } from '../support/sequence.ts'
+import { keepsFolders } from '../support/settings.ts'
+import { Consortium } from './consortium.ts'
+import { Load } from './load.ts'
+
+const OPEN_FILES = 1_024
+const START_TIMEOUT_MS = 240_000
+const MEMBERS = ['buyer', 'seller'] as const
+type Member = (typeof MEMBERS)[number]
+
+/** It logs each value that it writes. */
+const CHAINCODE = `export default {
+  Init: async () => ({ status: 200 }),
+  async Invoke(stub) {
+    const [key, value] = stub.getFunctionAndParameters().params
+    for (let at = 0; at < value.length; at += 1000) console.log(value.slice(at, at + 1000))
+    await stub.putState(key, Buffer.from(value))
+    return { status: 200 }
+  },
+}
+`
+
+let consortium: Consortium
+const nodes = new Map<Member, Child>()
+/** The reading ends of the pipes that are the nodes' standard error. */
+const logs = new Map<Member, number>()
+const load = new Load(
+  (channel, key, signal) => channel.contract('notes').newProposal('put', { arguments: [key, key], signal }),
+  4,
+)
+const configOf = (member: Member): string => consortium.path(member, 'network.yaml')
+
+beforeAll(async () => {
+  consortium = await Consortium.create()
+  return async () => {
+    await Promise.all([...nodes.values()].map((node) => node.kill()))
+    await consortium.close(keepsFolders)
+    await load.stop()
+    for (const fd of logs.values()) closeSync(fd)
+  }
+})
+
+async function start(member: Member): Promise<void> {
+  await consortium.shell(member, 'heddle channel join ../exchange/main.block')
+  await writeFile(consortium.path(member, 'notes.mjs'), CHAINCODE)
+  await appendFile(configOf(member), 'chaincodes: { notes: { module: ./notes.mjs } }\n')
+  await consortium.shell(member, 'mkfifo log')
+  logs.set(member, openSync(consortium.path(member, 'log'), constants.O_RDONLY | constants.O_NONBLOCK))
+  const command = `ulimit -n ${OPEN_FILES} && exec ../bin/heddle node start 2>log`
+  const node = new Child(member, 'sh', ['-c', command], { cwd: consortium.path(member) })
+  nodes.set(member, node)
+  await node.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
+}
+
+/** Writes enough for LevelDB to open new files, and for the chaincode to overflow the log. */
+async function writeLargeValues(): Promise<void> {
+  using client = await connectTo({ config: configOf('buyer') })
+  const notes = client.gateway.channel(client.channel).contract('notes')
+  for (let i = 0; i < 20; i++) await notes.submit('put', `large${i}`, 'x'.repeat(1_000_000))
+}
+
+const step = sequence()
+
+step('two organizations with few file descriptors found a channel, whose Raft needs both', async () => {
+  const port = await freePortRange(20)
+  await Promise.all(
+    MEMBERS.map(async (member, i) => {
+      await consortium.shell(member, `heddle org init ${member} --port ${port + 10 * i} --orderers 1`)
+      await consortium.shell(member, `heddle org export -o ../exchange/${member}.json`)
+    }),
+  )
+  await consortium.shell('buyer', 'heddle channel found main ../exchange/*.json --ordering raft -o ../exchange/main.block')
+  await Promise.all(MEMBERS.map(start))
+  for (const member of MEMBERS) await consortium.shell(member, 'heddle chaincode deploy')
+  for (const member of MEMBERS) await load.start(configOf(member))
+  await load.progress()
+})
+
+step("both commit while a client leaks connections, Buyer's log is not read and Seller's is closed", async () => {
+  closeSync(logs.get('seller')!)
+  logs.delete('seller')
+  using leaked = new DisposableStack()
+  const { services, nodes: listeners } = await loadConfigFile(configOf('buyer'))
+  const all = [...services, ...listeners]
+  for (let i = 0; i < OPEN_FILES; i++) {
+    const socket = connect(all[i % all.length]!.address).on('error', () => {})
+    leaked.defer(() => socket.destroy())
+  }
+  for (let opened = 0; opened <= OPEN_FILES; opened += 32) {
+    const open = async (): Promise<void> => {
+      const { askPeer } = leaked.use(await connectTo({ config: configOf('buyer') }))
+      // The node may close any of these connections.
+      await askPeer('qscc', 'GetChainInfo', 'main').catch(() => {})
+    }
+    await Promise.all(Array.from({ length: 32 }, open))
+  }
+  await writeLargeValues()
+  await load.progress()
+
+  // Its peer and its orderer must connect to Buyer's again.
+  assert.equal(await nodes.get('seller')!.stop(), 0)
+  const seller = new Child('seller', '../bin/heddle', ['node', 'start'], { cwd: consortium.path('seller') })
+  nodes.set('seller', seller)
+  await seller.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
+  await load.progress()
+  return `${load.acknowledged.length} transactions committed, and ${load.failures} failed`
+})
+
+step('the log continues when it is read, and says how many lines it has dropped', async () => {
+  const buffer = Buffer.alloc(1 << 20)
+  let log = ''
+  const dropped = await eventually('the log reports its gap', async () => {
+    log += buffer.toString('utf8', 0, readSync(logs.get('buyer')!, buffer))
+    return /"dropped":(\d+)/.exec(log)?.[1] ?? false
+  })
+  assert.doesNotMatch(log, /Too many open files|EMFILE|halted/)
+  return `${dropped} lines dropped`
+})
+
+step('a node whose log is full stops on SIGTERM', async () => {
+  await writeLargeValues()
+  await load.stop()
+  assert.equal(await nodes.get('buyer')!.stop(), 0)
+})
