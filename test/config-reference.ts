@@ -8,10 +8,10 @@ import { root } from './source-tree.ts'
 const INTRODUCTION = `# Configuration
 
 This page lists every key of network.yaml, and [the options of every plugin](#plugin-options). \`createNetwork\` accepts the same keys.
-For an introduction, read [Configure a network](../guides/configure-a-network.md).
+For an introduction, read [Configure and run a network](../guides/configure-and-run.md).
 
 In the path of a key, \`NAME\` stands for a name that you choose, and \`[]\` stands for an item of a list. A required key is required only if you write
-the object that contains it. A key that selects a plugin takes the plugin's [name](../guides/configure-a-network.md#name-a-plugin), or an object with that name as
+the object that contains it. A key that selects a plugin takes the plugin's [name](../guides/configure-and-run.md#name-a-plugin), or an object with that name as
 \`use\` and the plugin's own options as \`options\`.
 
 \`npm run docs:reference\` generates this page from the schemas that check a configuration.`

@@ -14,14 +14,13 @@ import { root } from './source-tree.ts'
 const README = 'README.md'
 /** The title of a block that is not a program by itself. */
 const CONTINUED = 'compose.ts, continued'
-const CONFIGURE = 'docs/guides/configure-a-network.md'
+const CONFIGURE = 'docs/guides/configure-and-run.md'
 const CUSTOMIZE = 'docs/guides/customize-the-pipeline.md'
 const DEPLOY = 'docs/guides/deploy-chaincode.md'
 const QUERY = 'docs/guides/query-the-state.md'
 const PRIVATE_DATA = 'docs/guides/use-private-data.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
 const GOVERN = 'docs/guides/govern-a-channel.md'
-const RUN_NODES = 'docs/guides/run-nodes.md'
 const SNAPSHOTS = 'docs/guides/use-snapshots.md'
 const SERVICE = 'docs/guides/plugins/service.md'
 const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
@@ -53,7 +52,7 @@ const PACKAGE_EXAMPLES = Object.entries({
 /** The snippets of each page. */
 const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [README]: ['compose.ts', 'memory-ordering.ts'],
-  [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts', 'variables.yaml'],
+  [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts', 'variables.yaml', 'regions.yaml', 'machines.yaml'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['network.yaml', 'excerpt of package.json', 'asset-contract.cjs', 'run-contract.ts'],
   [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json', 'history.ts'],
@@ -62,7 +61,6 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [RECOVER]: ['verify.ts', 'restore-a-peer.ts'],
   [GOVERN]: ['sign-in-turn.ts'],
   [SNAPSHOTS]: ['join-by-snapshot.ts'],
-  [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.ts', 'rent.test.ts', 'invalid.ts', 'invariant.ts'],
   [CONTRACT]: ['custody.ts', 'call.ts', 'auctions.ts', 'search.ts', 'src/start.ts'],
@@ -180,9 +178,8 @@ describe('snippets', () => {
     [GO_AND_JAVA, 'network.yaml', 'main', ['Org1', 'Org2']],
     [GO_AND_JAVA, 'separate-user.yaml', 'main', ['Org1']],
     [SANDBOX, 'network.yaml', 'main', ['Org1']],
-    [RUN_NODES, 'network.yaml', 'main', ['Buyer', 'Seller']],
-    [RUN_NODES, 'regions.yaml', 'europe', ['Bank']],
-    [RUN_NODES, 'behind-a-proxy.yaml', 'main', ['Buyer']],
+    [CONFIGURE, 'machines.yaml', 'main', ['Buyer', 'Seller']],
+    [CONFIGURE, 'regions.yaml', 'europe', ['Bank']],
   ])('%s: %s is a valid configuration', async (page, name, channel, organizations) => {
     const config = await loadConfigFile(join(folderOf(page), name))
     expect(config.organizations.map((each) => each.name)).toEqual(organizations)

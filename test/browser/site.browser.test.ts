@@ -120,7 +120,7 @@ const ANSWERS = {
   'how do I add an organization': 'guides/change-a-network.html#add-an-organization',
   'rotate certificates': 'guides/manage-certificates.html',
   'set up TLS': 'guides/manage-certificates.html#set-up-tls',
-  'multiple channels': 'guides/configure-a-network.html#use-multiple-channels',
+  'multiple channels': 'guides/configure-and-run.html#use-multiple-channels',
   'user permissions': 'guides/write-a-contract.html#check-a-users-permissions',
   'unit testing contracts': 'guides/test-chaincode.html',
   pagination: 'guides/query-the-state.html#page-through-results',

@@ -32,7 +32,7 @@ const election = {
 }
 
 const limits = {
-  connections: count(300, 'The maximum number of connections.'),
+  connections: count(300, 'The maximum number of connections. The default shrinks to an eighth of the limit of open files.'),
   unauthenticated: count(32, 'The maximum number of connections from peers that have not yet proved their membership.'),
   handshakesPerSecond: count(
     1_000_000,

@@ -39,7 +39,7 @@ export const PortTokens = {
   Random: coreToken<Random>('Random'),
   Logger: coreToken<Logger>('Logger'),
   Metrics: coreToken<Metrics>('Metrics'),
-  /** Signs and verifies on all cores. */
+  /** Signs and verifies on several cores. */
   SignaturePool: coreToken<SignaturePool>('SignaturePool'),
   /** Validates identities and verifies signatures. The network's serves this process's clients; each node creates its own. */
   IdentityProvider: coreToken<IdentityProvider>('IdentityProvider'),
