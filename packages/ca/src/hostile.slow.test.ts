@@ -452,9 +452,9 @@ describe('resource limits', () => {
   it('times out slow request headers and bodies', async () => {
     const service = await serve({ limits: { head: 300, request: 600 } })
     const head = await open(service)
-    head.write('POST /api/v1/enroll HTTP/1.1\r\nHost: x\r\n')
+    head.write('POST /api/v1/enroll HTTP/1.1\r\nHost: localhost\r\n')
     const body = await open(service)
-    body.write('POST /api/v1/enroll HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n{')
+    body.write('POST /api/v1/enroll HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{')
     await Promise.all([ended(head), ended(body)])
     expect(await service.raw('GET', '/cainfo')).toMatchObject({ status: 200 })
   })
@@ -513,7 +513,9 @@ it('requires a certificate of the organization under mutual TLS', async () => {
     new Promise((resolve, reject) => {
       const { tls } = service.keys
       const options = { host: 'localhost', port: service.port, ca: tls.certificate, cert: certificate, key: privateKey }
-      const socket = connectTls(options, () => socket.write('GET /cainfo HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'))
+      const socket = connectTls(options, () =>
+        socket.write('GET /cainfo HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n'),
+      )
       let text = ''
       socket
         .on('data', (chunk) => (text += chunk))

@@ -1,10 +1,15 @@
 import { connect } from 'node:net'
+import { noMetrics, silentLogger } from '@heddle/api/utilities'
 import { Transaction } from '@heddle/client'
-import { createNetwork } from '@heddle/sdk'
-import { expect, it, vi } from 'vitest'
+import { createNetwork, monitorOverload } from '@heddle/sdk'
+import { afterAll, expect, it, vi } from 'vitest'
 import { call, definition, hooks, tokenOf } from './network.fixture.ts'
 
 const BLOB = '/channels/main/chaincodes/counter/evaluate/blob'
+
+// Networks share this monitor. It has the real memory limit, so the limits that tests pretend to have shrink only the budgets.
+const monitor = monitorOverload(silentLogger, noMetrics)
+afterAll(() => monitor[Symbol.dispose]())
 
 it("refuses a caller whose unread responses fill its share, serves another organization, and frees a closed connection's", async () => {
   await using network = await createNetwork(definition())

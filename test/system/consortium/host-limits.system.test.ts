@@ -4,7 +4,9 @@ import assert from 'node:assert/strict'
 import { closeSync, constants, openSync, readSync } from 'node:fs'
 import { appendFile, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
-import { loadConfigFile } from '@heddle/sdk'
+import { SignedProposal } from '@heddle/api/model'
+import { GrpcChannel } from '@heddle/client/host'
+import { peerOf } from '@heddle/sdk/host'
 import { beforeAll } from 'vitest'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'
 import { Child } from '../../../packages/testkit/src/child.ts'
@@ -17,6 +19,8 @@ import { Load } from './load.ts'
 
 const OPEN_FILES = 1_024
 const START_TIMEOUT_MS = 240_000
+const CALL_TIMEOUT_MS = 60_000
+const MEGABYTE = 1_000_000
 const MEMBERS = ['buyer', 'seller'] as const
 type Member = (typeof MEMBERS)[number]
 
@@ -56,6 +60,7 @@ async function start(member: Member): Promise<void> {
   await consortium.shell(member, 'heddle channel join ../exchange/main.block')
   await writeFile(consortium.path(member, 'notes.mjs'), CHAINCODE)
   await appendFile(configOf(member), 'chaincodes: { notes: { module: ./notes.mjs } }\n')
+  await appendFile(configOf(member), `stateDb: { use: level, options: { writeBufferBytes: ${2 ** 20} } }\n`)
   await consortium.shell(member, 'mkfifo log')
   logs.set(member, openSync(consortium.path(member, 'log'), constants.O_RDONLY | constants.O_NONBLOCK))
   const command = `ulimit -n ${OPEN_FILES} && exec ../bin/heddle node start 2>log`
@@ -64,11 +69,37 @@ async function start(member: Member): Promise<void> {
   await node.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
 }
 
-/** Writes enough for LevelDB to open new files, and for the chaincode to overflow the log. */
-async function writeLargeValues(): Promise<void> {
+/** Opens more connections to Buyer than it has descriptors: silent ones to all its listeners, and as many of a member to its peer. */
+async function leakConnections(): Promise<Disposable> {
+  const leaked = new DisposableStack()
+  using client = await connectTo({ config: configOf('buyer') })
+  const { network } = client
+  const listeners = [...network.services, ...network.nodes]
+  for (let i = 0; i < OPEN_FILES; i++) {
+    const socket = connect(listeners[i % listeners.length]!.address).on('error', () => {})
+    leaked.defer(() => socket.destroy())
+  }
+  const { endpoint } = await peerOf(network, network.organizations[0]!, {})
+  const proposalBytes = client.gateway
+    .channel(client.channel)
+    .contract('qscc')
+    .newProposal('GetChainInfo', { arguments: [client.channel] })
+    .getMessage()
+  const request = SignedProposal.encode({ proposalBytes, signature: await client.sign(proposalBytes) })
+  const open = async (): Promise<void> => {
+    const channel = leaked.adopt(new GrpcChannel(endpoint, MEGABYTE), (each) => each.close())
+    await channel.unary('/protos.Endorser/ProcessProposal', request, CALL_TIMEOUT_MS)
+  }
+  // Each new connection is served, although the node has to close an older one for it.
+  for (let opened = 0; opened < OPEN_FILES; opened += 16) await Promise.all(Array.from({ length: 16 }, open))
+  return leaked
+}
+
+/** The chaincode logs these values too. */
+async function writeMegabytes(count: number): Promise<void> {
   using client = await connectTo({ config: configOf('buyer') })
   const notes = client.gateway.channel(client.channel).contract('notes')
-  for (let i = 0; i < 20; i++) await notes.submit('put', `large${i}`, 'x'.repeat(1_000_000))
+  for (let i = 0; i < count; i++) await notes.submit('put', `large${i}`, 'x'.repeat(MEGABYTE))
 }
 
 const step = sequence()
@@ -91,22 +122,9 @@ step('two organizations with few file descriptors found a channel, whose Raft ne
 step("both commit while a client leaks connections, Buyer's log is not read and Seller's is closed", async () => {
   closeSync(logs.get('seller')!)
   logs.delete('seller')
-  using leaked = new DisposableStack()
-  const { services, nodes: listeners } = await loadConfigFile(configOf('buyer'))
-  const all = [...services, ...listeners]
-  for (let i = 0; i < OPEN_FILES; i++) {
-    const socket = connect(all[i % all.length]!.address).on('error', () => {})
-    leaked.defer(() => socket.destroy())
-  }
-  for (let opened = 0; opened <= OPEN_FILES; opened += 32) {
-    const open = async (): Promise<void> => {
-      const { askPeer } = leaked.use(await connectTo({ config: configOf('buyer') }))
-      // The node may close any of these connections.
-      await askPeer('qscc', 'GetChainInfo', 'main').catch(() => {})
-    }
-    await Promise.all(Array.from({ length: 32 }, open))
-  }
-  await writeLargeValues()
+  using _leaked = await leakConnections()
+  // This is enough for LevelDB to open new files.
+  await writeMegabytes(4)
   await load.progress()
 
   // Its peer and its orderer must connect to Buyer's again.
@@ -130,7 +148,7 @@ step('the log continues when it is read, and says how many lines it has dropped'
 })
 
 step('a node whose log is full stops on SIGTERM', async () => {
-  await writeLargeValues()
+  await writeMegabytes(1)
   await load.stop()
   assert.equal(await nodes.get('buyer')!.stop(), 0)
 })
