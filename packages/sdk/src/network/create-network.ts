@@ -163,7 +163,7 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
     const network = new Network(components, services)
     const step = { kind: 'starting' as const, activity: 'starting' }
     services.activities.add(step)
-    await watchProcess(components, options.only?.join() ?? config.name)
+    watchProcess(components)
     // Before the nodes, because one may replay its blocks or wait for its database for longer than a liveness probe would.
     const health = await watchHealth(components, network, services)
     await startNodes(components, options.allowMigration === true, (next) => (step.activity = next))
@@ -176,17 +176,14 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
   })
 }
 
-/**
- * Measures the overload of the process, and counts the lines that its log drops.
- *
- * @param node the label of the metrics
- */
-async function watchProcess({ config, topology, scope, environment }: NetworkComponents, node: string): Promise<void> {
+/** Measures the overload of the process, and counts the lines that its log drops. */
+function watchProcess({ config, topology, scope, environment }: NetworkComponents): void {
   const { logger, metrics } = environment
   // A network in memory without listeners is a test, which has no callers to shed.
   const hasListeners =
     topology.operations !== undefined || config.services.length + config.peerServices.length + config.authorities.length > 0
   if (config.folder === undefined && !hasListeners) return
+  const node = topology.processName
   const monitor = monitorOverload(logger, metrics, node)
   const dropped = metrics.counter('heddle_log_dropped_lines_total', 'Lines that standard error could not take.', { node })
   const count = (lines: number): void => dropped.add(lines)

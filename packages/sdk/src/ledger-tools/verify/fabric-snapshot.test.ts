@@ -67,7 +67,7 @@ describe("Fabric's snapshots", () => {
     const output = await temporaryFolder()
     await writeFile(join(output, '.DS_Store'), '')
     await exportSnapshot(FABRIC_LEDGER, { block: 37, output })
-    expect(await filesIn(output)).toEqual({ ...(await filesIn(FABRIC_SNAPSHOT)), '.DS_Store': Buffer.alloc(0) })
+    expect(await filesIn(output)).toEqual({ ...(await filesIn(FABRIC_SNAPSHOT)), '.DS_Store': '' })
   })
 
   it('give the flags and commit hashes of the later blocks, and then the next snapshot', async () => {

@@ -45,6 +45,11 @@ export class Topology {
     return this.only === undefined
   }
 
+  /** The name of this process in metrics: its nodes if they were selected, or else its network. */
+  get processName(): string {
+    return this.selected?.join() ?? this.config.name
+  }
+
   /** Whether the process runs no peer and no orderer, although there may be some elsewhere. */
   get isClient(): boolean {
     return this.only !== undefined && !this.config.nodes.some(({ name }) => this.runs(name))
