@@ -1,5 +1,6 @@
 import { createWriteStream, existsSync } from 'node:fs'
 import { cp, mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { verifyFolder } from '@heddle/sdk/admin'
@@ -77,6 +78,38 @@ describe('a peer', () => {
     for (const path of others) expect(await readFile(inNode(path), 'utf8')).toBe(path)
     await site.restart()
     expect([await site.read('pruned'), await site.read('kept')]).toEqual(['pruned, private pruned', 'kept, private kept'])
+  })
+
+  it('runs, is backed up and is restored with foreign entries in every folder', async () => {
+    const site = await Site.start()
+    await site.write('early')
+    await site.network.stop()
+    const litter = async (folder: string): Promise<void> => {
+      for (const entry of await readdir(folder, { withFileTypes: true })) {
+        if (entry.isDirectory()) await litter(join(folder, entry.name))
+        for (const name of [`._${entry.name}`, `${entry.name}~`]) await writeFile(join(folder, name), 'foreign')
+      }
+      await mkdir(join(folder, 'lost+found'))
+      for (const name of ['.DS_Store', '.gitignore', 'Thumbs.db', 'lost+found/#12'])
+        await writeFile(join(folder, name), 'foreign')
+    }
+    const node = site.path('data/nodes', PEER)
+    await writeFile(join(node, 'ledgers', 'notes.txt'), 'a file is not a ledger')
+    await litter(site.path('data/nodes'))
+    await site.restart()
+    await site.write('late')
+    const file = site.path('littered.tar')
+    expect(await site.heddle('backup', '--node', PEER, '-o', file)).toMatchObject({ notIncluded: [] })
+    expect((await readFile(file)).includes('foreign')).toBe(false)
+
+    await site.network.stop()
+    await rm(node, { recursive: true })
+    await mkdir(node)
+    await litter(node)
+    await site.heddle('restore', file)
+    expect(await verifyFolder(node)).toMatchObject({ verified: true })
+    await site.restart()
+    expect(await site.read('late')).toBe('late, private late')
   })
 
   it('gives up its keys only on request, and keeps those that it has', async () => {

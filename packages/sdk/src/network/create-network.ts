@@ -179,10 +179,11 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
 /** Measures the overload of the process, and counts the lines that its log drops. */
 function watchProcess({ config, topology, scope, environment }: NetworkComponents): void {
   const { logger, metrics } = environment
-  // A network in memory without listeners is a test, which has no callers to shed.
+  // A network in memory without listeners is a test. Like a process that only administers others, it has no callers to shed.
   const hasListeners =
     topology.operations !== undefined || config.services.length + config.peerServices.length + config.authorities.length > 0
   if (config.folder === undefined && !hasListeners) return
+  if (topology.isClient && !config.authorities.some(({ name }) => topology.runs(name))) return
   const node = topology.processName
   const monitor = monitorOverload(logger, metrics, node)
   const dropped = metrics.counter('heddle_log_dropped_lines_total', 'Lines that standard error could not take.', { node })

@@ -2,6 +2,7 @@
 // consistency: checkpoints and the base snapshot never refer to a later block than the chain has, and private data is written before its
 // block. The former are therefore read before the end of each chain is fixed, and the latter afterward.
 
+import { statSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
@@ -58,7 +59,9 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
   const located = locateNode(config, node, 'BACKUP_NOT_POSSIBLE')
   const { role, mspId, folder, dataFolder } = located
   const disk = fileDisk(folder)
-  const names = await disk.list(LEDGERS_FOLDER)
+  const isLedger = (name: string): boolean =>
+    statSync(join(folder, ledgerFolder(name)), { throwIfNoEntry: false })?.isFile() !== true
+  const names = (await disk.list(LEDGERS_FOLDER)).filter(isLedger)
   if (names.length === 0) throw new BackupError('BACKUP_NOT_POSSIBLE', `${folder} has no ledger`, { node })
   const keys = withKeys ? (await Promise.all(KEY_FOLDERS.map((name) => filesIn(disk, name)))).flat() : []
   if (withKeys && keys.length === 0) {
