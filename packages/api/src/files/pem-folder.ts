@@ -1,7 +1,8 @@
-import { readdir, readFile, stat } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { messageOf } from '../model/errors.ts'
 import { pemBlocks } from '../model/pem.ts'
+import { listFolder } from './list-folder.ts'
 import { decodePem } from './text.ts'
 
 const MAX_FILES = 1000
@@ -9,8 +10,8 @@ const MAX_FILES = 1000
 const PEM_NAME = /(\.(pem|crt|cer|cert|der|crl|key)|_sk)$/i
 
 /**
- * Reads the PEM files in a subfolder of an MSP, in the order of their names. A missing folder has none. Hidden entries, folders such as
- * `lost+found` and other files such as `Thumbs.db` are skipped.
+ * Reads the PEM files in a subfolder of an MSP, in the order of their names. A missing folder has none. Foreign entries, folders
+ * and files that are not PEM are skipped.
  *
  * @param invalid creates the error for a message that names `path`
  */
@@ -18,13 +19,13 @@ export async function readPemFolder(
   folder: string,
   invalid: (message: string, path: string, cause?: unknown) => Error,
 ): Promise<{ readonly path: string; readonly text: string }[]> {
-  const names = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
+  const names = await listFolder(folder).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code === 'ENOENT') return []
     throw invalid(`${folder} cannot be read: ${cause.message}`, folder, cause)
   })
   if (names.length > MAX_FILES) throw invalid(`${folder} holds more than ${MAX_FILES} files`, folder)
   const files = []
-  for (const name of names.filter((each) => !each.startsWith('.')).sort()) {
+  for (const name of names) {
     const path = join(folder, name)
     try {
       if (!PEM_NAME.test(name) && !(await stat(path)).isFile()) continue

@@ -14,7 +14,7 @@ import { CaError } from '@heddle/identity-x509/internal/ca/errors'
 import { DEFAULT_NODE_OUS, type MspDefinition } from '@heddle/identity-x509/internal/ca/msp-definition'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
 import { createFileAtomic } from '@heddle/storage/internal/disk/write-file'
-import { findKeyOf, findMspMaterial, listFolder } from './existing-material.ts'
+import { findKeyOf, findMspMaterial, pathsIn } from './existing-material.ts'
 import { hasKey, type Member } from './identities.ts'
 import { readMspFolder } from './msp-folder.ts'
 import { roleChecker } from './msp-roles.ts'
@@ -99,7 +99,7 @@ export async function importAuthorities(path: string, organization: string, adop
     adopted.members.every(hasKey)
   if (!isPlain) return
   const recordOf = async (subfolder: string, certificate: string): Promise<AuthorityRecord | undefined> => {
-    const privateKey = await findKeyOf(certificate, await listFolder(join(path, subfolder)))
+    const privateKey = await findKeyOf(certificate, await pathsIn(join(path, subfolder)))
     const { commonName } = presentedCertificate(certificate)
     return privateKey === undefined
       ? undefined
@@ -135,11 +135,11 @@ export async function readTlsPair(
   folder: string,
   side: 'server' | 'client',
 ): Promise<{ readonly certificate: string; readonly key: string } | undefined> {
-  const files = await listFolder(folder)
+  const files = await pathsIn(folder)
   const named = (extension: string) => files.filter((file) => file === join(folder, `${side}.${extension}`))
-  const keys = [...named('key'), ...(await listFolder(join(folder, 'keystore')))]
+  const keys = [...named('key'), ...(await pathsIn(join(folder, 'keystore')))]
   const pairs = []
-  for (const file of [...named('crt'), ...(await listFolder(join(folder, 'signcerts')))]) {
+  for (const file of [...named('crt'), ...(await pathsIn(join(folder, 'signcerts')))]) {
     const certificate = decodePem(await readFile(file))
     const key = await findKeyOf(certificate, keys)
     if (key !== undefined) pairs.push({ certificate, key })

@@ -1,7 +1,8 @@
 // Checks that keep Heddle from overwriting certificates and keys that another CA issued.
 
-import { readdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { listFolder } from '@heddle/api/internal/files/list-folder'
 import { decodePem } from '@heddle/api/internal/files/text'
 import { encodePem } from '@heddle/api/internal/model/pem'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
@@ -11,17 +12,14 @@ import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presente
 import { privateKeyFromPem } from '@heddle/identity-x509/internal/crypto/private-key'
 import { fileName } from './msp-folder.ts'
 
-/** What operating systems and file managers leave in a folder. */
-const STRAY_ENTRY = /^\.|^(lost\+found|Thumbs\.db|desktop\.ini)$|Zone\.Identifier$/i
-
 /**
- * Returns the paths in a folder, without hidden and stray entries. A missing folder is empty.
+ * Returns the paths in a folder, without foreign entries. A missing folder is empty.
  *
  * @throws DiskError
  */
-export async function listFolder(folder: string): Promise<string[]> {
+export async function pathsIn(folder: string): Promise<string[]> {
   try {
-    return (await readdir(folder)).filter((name) => !STRAY_ENTRY.test(name)).map((name) => join(folder, name))
+    return (await listFolder(folder)).map((name) => join(folder, name))
   } catch (error) {
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return []
     throw diskError(error, 'read', folder)
@@ -48,7 +46,7 @@ export async function readCertificate(path: string): Promise<PresentedCertificat
 
 /** Returns the path of a root certificate, signing certificate or key in an MSP folder, if it has any. */
 export async function findMspMaterial(msp: string): Promise<string | undefined> {
-  const files = await Promise.all(['cacerts', 'signcerts', 'keystore'].map((name) => listFolder(join(msp, name))))
+  const files = await Promise.all(['cacerts', 'signcerts', 'keystore'].map((name) => pathsIn(join(msp, name))))
   return files.flat()[0]
 }
 
@@ -59,9 +57,9 @@ export async function findMspMaterial(msp: string): Promise<string | undefined> 
  * @throws NetworkError NETWORK_DATA_CORRUPT
  */
 export async function checkMspOwner(msp: string, mspId: string, authorities: readonly string[]): Promise<void> {
-  const roots = await listFolder(join(msp, 'cacerts'))
+  const roots = await pathsIn(join(msp, 'cacerts'))
   const own = roots.filter((path) => basename(path) === fileName('roots', mspId, 0))
-  for (const path of [...(own.length > 0 ? own : roots), ...(await listFolder(join(msp, 'signcerts')))]) {
+  for (const path of [...(own.length > 0 ? own : roots), ...(await pathsIn(join(msp, 'signcerts')))]) {
     const found = await readCertificate(path)
     if (found === undefined || authorities.some((authority) => found.isIssuedBy(authority))) continue
     const message = `${path} was not issued by the CA of ${mspId} in this data folder and will not be overwritten; restore the CA that issued it, or move ${msp} away`
@@ -90,5 +88,5 @@ export async function findKeyOf(certificate: string, files: readonly string[]): 
 
 /** Returns whether an organization's folder has a key file of another tool's CA. */
 export async function hasForeignCaKey(path: string): Promise<boolean> {
-  return (await listFolder(join(path, 'ca'))).some((file) => file.endsWith('_sk'))
+  return (await pathsIn(join(path, 'ca'))).some((file) => file.endsWith('_sk'))
 }

@@ -18,7 +18,7 @@ import { fabricAttributes, parseCertificate } from '@heddle/identity-x509/intern
 import { entriesOfOverlongList, parseRevocationList } from '@heddle/identity-x509/internal/msp/revocation-list'
 import { isReadOnly } from '@heddle/storage/internal/disk/private-folder'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
-import { checkMspOwner, findMspMaterial, hasForeignCaKey, listFolder, readCertificate } from './existing-material.ts'
+import { checkMspOwner, findMspMaterial, hasForeignCaKey, pathsIn, readCertificate } from './existing-material.ts'
 import { type KeyEnvironment, type Member, OrganizationIdentities } from './identities.ts'
 import { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from './msp-folder.ts'
 import { readJson, readText } from './optional-file.ts'
@@ -168,7 +168,7 @@ export class OrganizationFolder {
   }
 
   private async memberMsps(): Promise<string[]> {
-    const folders = await Promise.all(['peers', 'orderers', 'users'].map((kind) => listFolder(join(this.path, kind))))
+    const folders = await Promise.all(['peers', 'orderers', 'users'].map((kind) => pathsIn(join(this.path, kind))))
     return folders.flat().map((folder) => join(folder, 'msp'))
   }
 
@@ -190,7 +190,7 @@ export class OrganizationFolder {
     const { dataFolder, path } = this
     const nodeMsps = nodes.map((node) => new DataFolder(dataFolder).msp(node))
     const found = await Promise.all([join(path, 'msp'), ...(await this.memberMsps()), ...nodeMsps].map(findMspMaterial))
-    const file = [...(await listFolder(join(path, 'ca'))), ...found].find((each) => each !== undefined)
+    const file = [...(await pathsIn(join(path, 'ca'))), ...found].find((each) => each !== undefined)
     if (file === undefined) return
     const message = `${name} already has identity material (${relative(dataFolder, file)}), but its CA key is not in ${join(path, 'ca', 'authority.json')}; a new CA would replace that material. Run this command where the CA key is, or restore the file`
     throw new NetworkError('NETWORK_NOT_HERE', message, { organization: name, path: file })
@@ -249,7 +249,7 @@ export class OrganizationFolder {
     for (const member of unwritten) {
       const msp = this.mspOf(member, identities.name)
       await checkMspOwner(msp, mspId, [authority.certificate])
-      for (const path of await listFolder(join(msp, 'signcerts'))) {
+      for (const path of await pathsIn(join(msp, 'signcerts'))) {
         const existing = await readCertificate(path)
         if (existing === undefined || (member.isKeyExternal !== true && existing.belongsTo(member.privateKey))) continue
         const message = `${path} already exists and will not be overwritten; restore its key, or move ${msp} away to enroll ${member.name} again`

@@ -6,7 +6,7 @@ import type { NetworkConfig, OrganizationConfig } from '@heddle/core/internal/co
 import { CertificateAuthority } from '@heddle/identity-x509/internal/ca/certificate-authority'
 import type { AuthorityRecord } from '@heddle/identity-x509/internal/ca/certification'
 import { createFileAtomic, writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
-import { listFolder } from './existing-material.ts'
+import { pathsIn } from './existing-material.ts'
 import { authorityName } from './identities.ts'
 import { readJson } from './optional-file.ts'
 import { type OrganizationKind, organizationPath } from './organization-path.ts'
@@ -41,7 +41,7 @@ export async function openTlsAuthority(
   const path = organizationPath(folder, kind, organization)
   const file = join(path, 'tlsca', 'authority.json')
   // Listed before the key is read: a process that creates the CA concurrently writes the key first.
-  const existing = [...(await listFolder(join(path, 'tlsca'))), ...(await listFolder(join(path, 'msp', 'tlscacerts')))]
+  const existing = [...(await pathsIn(join(path, 'tlsca'))), ...(await pathsIn(join(path, 'msp', 'tlscacerts')))]
   const stored = await readJson<AuthorityRecord & { version: number }>(file)
   if (stored === undefined && existing.length > 0) {
     const message = `${existing[0]} belongs to a TLS CA whose key is not in ${file}; a new CA would replace it. Run this command where the key is, or restore the file`

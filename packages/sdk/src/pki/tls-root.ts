@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
 import { decodePem } from '@heddle/api/internal/files/text'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import { listFolder } from './existing-material.ts'
+import { pathsIn } from './existing-material.ts'
 import { organizationPath } from './organization-path.ts'
 
 /**
@@ -16,7 +16,7 @@ export async function readTlsRoot(folder: string, kind: 'peer' | 'orderer', orga
   const path = organizationPath(folder, kind, organization)
   const corrupt = (message: string, file: string) => new NetworkError('NETWORK_DATA_CORRUPT', message, { path: file })
   // On a shared machine, the organization's folder may belong to another user.
-  const readable = (name: string) => listFolder(join(path, name)).catch(() => [])
+  const readable = (name: string) => pathsIn(join(path, name)).catch(() => [])
   const read = async (name: string) => ((await readable(name)).length > 0 ? readPemFolder(join(path, name), corrupt) : [])
   const own = [...(await read('msp/tlscacerts')), ...(await read('msp/tlsintermediatecerts'))].map(({ text }) => text)
   if (own.length === 0)

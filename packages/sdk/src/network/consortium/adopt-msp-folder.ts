@@ -6,7 +6,7 @@ import { CaError } from '@heddle/identity-x509/internal/ca/errors'
 import { ignoreDataFolder } from '@heddle/storage/internal/disk/git-ignore'
 import { createFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { checkSameRoot, readAdopted } from '../../pki/adopted-folder.ts'
-import { findMspMaterial, listFolder } from '../../pki/existing-material.ts'
+import { findMspMaterial, pathsIn } from '../../pki/existing-material.ts'
 import type { Member } from '../../pki/identities.ts'
 import { readMspFolder } from '../../pki/msp-folder.ts'
 import { memberFolders, organizationPath } from '../../pki/organization-path.ts'
@@ -45,15 +45,15 @@ export async function adoptMspFolder(config: NetworkConfig, source: string, orga
   await ignoreDataFolder(config.folder)
   const copy = async (path: string, depth: number): Promise<void> => {
     if ((await stat(path)).isFile()) await createFileAtomic(join(to, relative(from, path)), await readFile(path), 0o600)
-    else if (depth > 0) for (const entry of await listFolder(path)) await copy(entry, depth - 1)
+    else if (depth > 0) for (const entry of await pathsIn(path)) await copy(entry, depth - 1)
   }
   const members = memberFolders(from, name).flatMap(({ path }) => [join(path, 'msp'), join(path, 'tls')])
-  for (const folder of members) for (const entry of await listFolder(folder)) await copy(entry, MAX_DEPTH)
+  for (const folder of members) for (const entry of await pathsIn(folder)) await copy(entry, MAX_DEPTH)
   // The folder of a CA server also has its database and its secrets.
   for (const folder of ['ca', 'tlsca'])
-    for (const entry of await listFolder(join(from, folder))) if (/(_sk|-cert\.pem)$/.test(entry)) await copy(entry, 0)
+    for (const entry of await pathsIn(join(from, folder))) if (/(_sk|-cert\.pem)$/.test(entry)) await copy(entry, 0)
   // Fabric CA's client stores the identity of the CA's registrar here, which no node needs.
-  for (const entry of await listFolder(join(from, 'msp')))
+  for (const entry of await pathsIn(join(from, 'msp')))
     if (!['signcerts', 'keystore'].includes(basename(entry))) await copy(entry, MAX_DEPTH)
 }
 

@@ -18,13 +18,13 @@ export async function readServiceRegistry(
   { name: organization, authority }: OrganizationIdentities,
 ): Promise<readonly RegistryEntry[]> {
   // An in-memory network does not load the file system modules.
-  const [{ fileDisk }, { listFolder }] = await Promise.all([
+  const [{ fileDisk }, { pathsIn }] = await Promise.all([
     import('@heddle/storage/internal/disk/file-disk'),
     import('../../pki/existing-material.ts'),
   ])
   const name = authorities.find((each) => each.organization === organization)?.name ?? `ca.${organization.toLowerCase()}`
   const path = new DataFolder(folder).node(name)
-  if ((await listFolder(path)).length === 0) return []
+  if ((await pathsIn(path)).length === 0) return []
   const plugin = await loadPlugin('certificateAuthority', certificateAuthority, base)
   // Offline commands have no signature pool, and reading a registry needs none.
   const service = await plugin.create({ node, mspId: '', identity: new Uint8Array(0), environment, base } as PluginContext)
