@@ -121,6 +121,7 @@ it('adds a channel to a file in UTF-16, and refuses one whose comment it would d
   expect(await heddle('channel', 'create', 'more', '--config', config)).toMatchObject({ channel: 'more' })
   expect(await readFile(config, 'utf8')).toContain('# geprüft\n')
   await writeFile(config, text, 'latin1')
-  await expect(heddle('channel', 'create', 'more', '--config', config)).rejects.toThrow('save it as UTF-8')
+  const refused = await runCommand(['channel', 'create', 'more', '--config', config])
+  expect(refused.stderr).toContain('save it as UTF-8')
   expect(await readFile(config, 'latin1')).toBe(text)
 })
