@@ -35,6 +35,8 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
   private readonly unlisted = new Map<string, UnlistedPeers>()
   /** Those of the latest start. */
   private components: OrdererComponents | undefined
+  /** The scope of a killed node. Its writes fail, which must not make it restart itself. */
+  private killed: Scope | undefined
 
   constructor(deps: NodeDeps, name: string, member: Member) {
     super(deps, name, 'orderer', member)
@@ -88,6 +90,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     void this.disk.cancel()
     return this.lifecycle.stop(async () => {
       if (this.scope === undefined) return
+      this.killed = this.scope
       this.deps.scope.get(ProcessContext.Resources).disks.sever(this.name)
       await this.transport?.stop()
       // Some components fail to stop, since the disk is gone.
@@ -111,7 +114,9 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       blockStores: scope.get(Tokens.BlockStoreProvider),
       consenter: scope.get(Tokens.Consenter),
       assertOpen: () => scope.assertOpen(),
-      onHalt: (error) => this.onHalt(scope, error),
+      onHalt: (error) => {
+        if (scope !== this.killed) this.onHalt(scope, error)
+      },
     }
     this.current = node
     await this.channels.start(this.components)
