@@ -234,9 +234,17 @@ it("keeps a record's stored parties when an upgrade of the table would name othe
       raise: { args: ById, run: async ({ tables }, key) => tables.trades.put(await tables.trades.require(key)) },
       purge: { args: ById, run: (ctx, key) => ctx.tables.trades.purge(key) },
       get: { readOnly: true, args: ById, returns: Trade.optional(), run: (ctx, key) => ctx.tables.trades.get(key) },
+      check: {
+        readOnly: true,
+        args: ById,
+        run: async ({ tables }, key) => void (await tables.trades.verify(await tables.trades.disclose(key))),
+      },
     },
   })
   await network.channel('main').deploy('trades', { chaincode, version: '2' })
+  await expect(network.gateway('A').contract(chaincode).evaluate.check({ id: 'renamed' })).rejects.toThrow(
+    'has changed visibleTo',
+  )
   await expect(as('A').submit.raise({ id: 'renamed' })).rejects.toMatchObject(invalidParties('cannot change'))
   await as('A').submit.purge({ id: 'renamed' })
   await synchronize()

@@ -195,6 +195,24 @@ describe('a private record', () => {
     expect(await read('Carrier', (ctx) => ctx.tables.setting.verify(disclosure))).toEqual(value)
   })
 
+  it.each([[771_234n], [[771n, 234n]], ['a secret text']])('does not reach a block if it is %s', async (value) => {
+    await write((ctx) => ctx.tables.setting.put(value))
+    const json = JSON.stringify(value, (_, each) => (typeof each === 'bigint' ? Number(each) : each))
+    const texts = [
+      json,
+      `{"nested":[${json}]}`,
+      `{${JSON.stringify(json)}:1}`,
+      ...(Array.isArray(value) ? [`got ${json} ok`] : []),
+    ]
+    const publish = (text: string) =>
+      write(async (ctx) => {
+        await ctx.tables.setting.get({})
+        await ctx.stub.putState('k', Buffer.from(text))
+      })
+    for (const text of texts) await expect(publish(text)).rejects.toThrow('contains a record of the private table setting')
+    await publish('[771, "a secret", 234]')
+  })
+
   it('cannot keep its secret in its key', async () => {
     const action: Body = (ctx) => ctx.tables.suspects.put({ passport: ctx.transient.secret })
     await expect(write(action, 'X1234567')).rejects.toThrow('has nothing but its key')

@@ -13,6 +13,8 @@ export interface LedgerCall {
   readonly site: CallSite
   /** The private collection that it uses, directly or through a cursor. */
   readonly collection: string | undefined
+  /** Whether the invocation may have had private values before, which a public write could then contain. */
+  readonly followsPrivate?: boolean
   outcome?: PromiseSettledResult<unknown>
 }
 
@@ -50,7 +52,7 @@ export function writtenKey({ method, args }: Pick<LedgerCall, 'method' | 'args'>
   return method === 'putState' || method === 'deleteState' ? (args[0] as string) : undefined
 }
 
-export function describeCall({ method, args, site, collection, outcome }: LedgerCall): TracedCall {
+export function describeCall({ method, args, site, collection, followsPrivate, outcome }: LedgerCall): TracedCall {
   // Private values can pass between chaincodes, so only the name of the function is shown.
   const isInvoke = method === 'invokeChaincode'
   // A typed contract gets the stored value of a private write this way in a replay.
@@ -64,7 +66,7 @@ export function describeCall({ method, args, site, collection, outcome }: Ledger
     : args
   const shown = named
     .filter((arg, i) => arg !== undefined && i !== COLLECTION_ARGUMENT[method])
-    .map((arg) => show(arg, isPrivate))
+    .map((arg) => show(arg, isPrivate || followsPrivate))
   let result: string | undefined
   if (outcome?.status === 'rejected') result = `failed: ${show(messageOf(outcome.reason))}`
   else if (outcome !== undefined && (outcome.value !== undefined || method.startsWith('get')))

@@ -25,6 +25,7 @@ export class Recorder implements StubObserver {
   private readonly cursors = new Map<unknown, string | undefined>()
   /** The calls of fabric-shim's stub that have not reached the ledger. Undefined on Heddle's stub. */
   private announced: { readonly args: readonly unknown[]; readonly site: CallSite }[] | undefined
+  private hasPrivateValues = false
   private hasEvent = false
   private hasEnded = false
 
@@ -70,7 +71,8 @@ export class Recorder implements StubObserver {
     if (this.hasEnded && method !== 'queryClose') throw invocationEnded()
     const collection =
       method === 'queryNext' ? this.cursors.get(args[0]) : (args[COLLECTION_ARGUMENT[method]] as string | undefined)
-    const call: LedgerCall = { method, args, collection, site: this.siteOf(args) }
+    const call: LedgerCall = { method, args, collection, site: this.siteOf(args), followsPrivate: this.hasPrivateValues }
+    this.hasPrivateValues ||= method === 'invokeChaincode' || (collection !== undefined && method !== 'getPrivateDataHash')
     this.count++
     if (this.calls.push(call) > this.limit) this.calls.shift()
     const succeed = (value: unknown): void => {

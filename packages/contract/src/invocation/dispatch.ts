@@ -110,7 +110,8 @@ async function call(definition: Definition, transaction: Transaction, request: R
     transient[key] = await decodeInput(schema, bytes && textOf(bytes), true, (issues) =>
       builtInError('InvalidTransient', { issues: issues.map(({ path, message }) => ({ path: [key, ...path], message })) }),
     )
-    if (!called.publishes) disclosure.add(transient[key], `the transient value ${key}`)
+    // A single transient value is often an ID, which the call may use in public too.
+    if (!called.publishes && typeof transient[key] === 'object') disclosure.add(transient[key], `the transient value ${key}`)
   }
 
   let result: unknown

@@ -116,7 +116,8 @@ export class Records {
     const { disclosure } = this.transaction
     const { key } = this.definition
     if (!isPrivate(this.definition) || !disclosure.tracksRecords) return
-    if (Object.entries(record ?? {}).some(([field, value]) => value !== undefined && !key.includes(field)))
+    const isBeyondKey = ([field, value]: [string, unknown]) => value !== undefined && !key.includes(field)
+    if (key.length === 0 || Object.entries(record ?? {}).some(isBeyondKey))
       disclosure.add(record, `a record of the private table ${this.table}`)
   }
 

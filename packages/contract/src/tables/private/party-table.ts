@@ -65,6 +65,15 @@ export class PartyTable extends PrivateTable {
     return hash && others.every((each) => each === hash) ? hash : undefined
   }
 
+  /** The stored list cannot be believed, because one organization could write a record about others that lists only itself. */
+  protected override checkDisclosed(stored: Fields, record: Fields): void {
+    const listed = stored?.[PARTIES]
+    if (Array.isArray(listed) && !this.partiesOf(record).every((party) => listed.includes(party)))
+      throw this.invalidDisclosure(
+        'lacks a party that visibleTo names; it is forged, or an upgrade has changed visibleTo for this record',
+      )
+  }
+
   /** A deletion purges, because afterward nothing would say who has the earlier values. */
   protected override async store(key: string, json: string, record: Fields | undefined): Promise<void> {
     const { transaction } = this

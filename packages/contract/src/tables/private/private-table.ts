@@ -51,11 +51,13 @@ export class PrivateTable extends LedgerTable {
     transaction.hasSecrets = true
     return transaction.read(async () => {
       const text = String(disclosure).trim()
-      const record = await records.tryDecode(parseStored(text))
+      const stored = parseStored(text)
+      const record = await records.tryDecode(stored)
       if (record === undefined) throw this.invalidDisclosure('is not a disclosure of this table; pass the result of disclose()')
+      this.checkDisclosed(stored as Fields, record)
       const hash = await this.hashFor(records.keyOf(record), record)
       if (hash !== sha256(text) && hash !== sha256(canonicalText(text)))
-        throw this.invalidDisclosure('differs from the ledger, so it is forged, or the record has changed since')
+        throw this.invalidDisclosure('differs from the ledger, so it is forged, or the record has been changed or removed since')
       records.noteSecret(record)
       return record
     })
@@ -65,6 +67,9 @@ export class PrivateTable extends LedgerTable {
     this.transaction.hasSecrets = true
     return super.matches(value)
   }
+
+  /** Refuses a disclosure that this version of the table cannot check. */
+  protected checkDisclosed(_stored: Fields, _record: Fields): void {}
 
   protected override async checkSalt(record: Fields): Promise<void> {
     if (!hasOwnSalt(this.records.definition, record) && (await this.hasNewRules()))
@@ -162,7 +167,7 @@ export class PrivateTable extends LedgerTable {
     return this.records.definition.key.every((field) => args.includes(JSON.stringify(String(record[field])).slice(1, -1)))
   }
 
-  private invalidDisclosure(problem: string): Error {
+  protected invalidDisclosure(problem: string): Error {
     return this.transaction.error('InvalidDisclosure', { table: this.records.table, problem })
   }
 }
