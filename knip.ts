@@ -51,7 +51,12 @@ export default {
     },
     'packages/chaincode-node': {
       ...internal,
-      entry: ['src/entries/*.ts', 'src/runtimes/worker/worker.ts', 'test/support/shim/**/*.fixture.cjs'],
+      entry: [
+        'src/entries/*.ts',
+        'src/runtimes/{worker/worker,process/module-main}.ts',
+        'src/confinement/{boot,resolver-thread}.ts',
+        'test/support/shim/**/*.fixture.cjs',
+      ],
       // The runtime finds the contracts among the exports of these chaincodes.
       ignoreIssues: { 'test/support/shim/contract-api/*.cjs': ['exports'] },
       // These are files of fabric-shim, which are required relative to the chaincode's copy of it.

@@ -45,7 +45,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   client: ['client/index'],
   stub: ['chaincode-node/entries/stub'],
   signer: ['identity-x509/signature-pool/worker'],
-  worker: ['chaincode-node/runtimes/worker/worker'],
+  worker: ['chaincode-node/runtimes/worker/worker', 'chaincode-node/runtimes/process/module-main'],
   sdk: ['sdk/index'],
   network: NETWORK,
   // A default plugin that a network replaces is not loaded.

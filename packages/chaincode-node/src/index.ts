@@ -3,6 +3,10 @@
 
 // `@heddle/chaincode-node`: what chaincode runtime plugins can build on: the stub, and the peer's side of Fabric's chaincode protocol.
 
+export { Child, type ChildOptions, type Exit, type OsUser } from './confinement/child.ts'
+export { type ConfinedProgram, type Confinement, confine } from './confinement/confine.ts'
+export { type NodePaths, nodePathsOf } from './confinement/read-policy.ts'
+export { isKeyFile, isNetworkFile } from './confinement/secret-files.ts'
 export { ChaincodeHandler, type ChaincodeHandlerDeps } from './protocol/chaincode-handler.ts'
 export type { ProtocolLimits } from './protocol/limits.ts'
 export type { MessageStream } from './protocol/message-stream.ts'

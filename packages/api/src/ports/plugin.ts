@@ -102,6 +102,8 @@ export interface PluginKinds {
     product: ChaincodeRuntime
     capabilities: {
       readonly isolated: boolean
+      /** Whether chaincode runs in another process, without access to the node's files and environment. Default: false. */
+      readonly confined?: boolean
       /** Whether chaincode has no access to files, the network or the environment. Default: false. */
       readonly sandboxed?: boolean
     }

@@ -63,9 +63,9 @@ export const DEFAULTS = {
   'stateDb.use': { value: 'memory | level', reason: 'Memory with in-memory storage, LevelDB with a data folder.' },
   'identity.use': { value: 'x509', reason: "X.509 certificates, as in Fabric's MSPs." },
   'chaincodeRuntime.use': {
-    value: 'inline | worker',
+    value: 'inline | process',
     reason:
-      'Inline in code and tests, where the chaincode is trusted; worker from a file, so that an infinite loop stops only the chaincode.',
+      'Inline in code and tests, where the chaincode is trusted; a confined process from a file, so that chaincode can neither stop the peer nor read its keys.',
   },
   'externalChaincode.use': {
     value: '@heddle/fabric/chaincode',
@@ -174,7 +174,7 @@ export const SUGGESTED_PLUGINS: Readonly<Record<string, readonly string[]>> = {
   ordering: ['solo', 'raft', 'bft', 'kafka'],
   stateDb: ['level', 'memory', 'couchdb', 'postgres'],
   identity: ['x509', 'pkcs11', 'batched-signatures'],
-  chaincodeRuntime: ['inline', 'worker', 'sandbox'],
+  chaincodeRuntime: ['inline', 'worker', 'process', 'sandbox'],
   blockStore: ['files'],
   dissemination: ['deliver', 'gossip'],
   transport: ['tcp'],

@@ -3,10 +3,11 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { KeyedMutex } from '@heddle/api/utilities'
+import type { OsUser } from '@heddle/chaincode-node'
 import type { Builder, Project } from './builder.ts'
 import { BUILDERS } from './builders/index.ts'
 import type { ProcessOptions } from './options.ts'
-import { type OsUser, transferTo } from './os-user.ts'
+import { transferTo } from './os-user.ts'
 import { type BuildDeps, requireUnconfined, runBuild } from './run-build.ts'
 
 export type BuildSource = ChaincodeSource & { readonly kind: 'project' | 'package' }

@@ -1,4 +1,5 @@
 import type { ProjectType } from '@heddle/api/chaincode-runtime'
+import type { Confinement, NodePaths } from '@heddle/chaincode-node'
 import type { ProcessOptions } from './options.ts'
 
 /** A chaincode project and the folder that holds the results of its build. */
@@ -57,6 +58,8 @@ export interface Launch {
    *   as a 32-bit big-endian integer, and the message.
    */
   readonly transport: 'grpc' | 'pipe'
+  /** Serves the files of a confined Node.js process, whose transport is `pipe`. */
+  readonly confinement?: Confinement
 }
 
 /** Turns the projects of one language into processes. The message of any error that it throws is shown to the user. */
@@ -65,5 +68,5 @@ export interface Builder {
   /** Restores dependencies and compiles. Peers in one process share the build of a configured project. */
   build(context: BuildContext): Promise<void>
   /** Describes the process of a finished build. It is called for every start, also after the peer has restarted. */
-  launch(project: Project): Launch | Promise<Launch>
+  launch(project: Project, node: NodePaths): Launch | Promise<Launch>
 }

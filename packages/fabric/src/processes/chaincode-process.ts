@@ -2,15 +2,13 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { writeLogLine } from '@heddle/api/utilities'
-import type { ChaincodeHandler } from '@heddle/chaincode-node'
+import { type ChaincodeHandler, Child, type OsUser } from '@heddle/chaincode-node'
 import { DEFAULT_CHAINCODE_LIMITS as LIMITS } from '../chaincode/limits.ts'
 import { RegistrationListener } from '../chaincode/listener.ts'
 import type { HandlerOwner, RegisteredChaincode } from '../chaincode/registered-chaincode.ts'
 import type { Launch } from './builder.ts'
-import { Child } from './child.ts'
 import { chaincodeEnvironment } from './environment.ts'
 import type { ProcessOptions } from './options.ts'
-import type { OsUser } from './os-user.ts'
 import { connectPipe } from './pipe-connection.ts'
 
 export interface ProcessDeps {
@@ -56,7 +54,8 @@ export async function startProcess(launch: Launch, chaincode: RegisteredChaincod
   let child: Child
   try {
     child = new Child({
-      ...{ command: launch.command, cwd: launch.cwd, user, hasPipe, secret },
+      ...{ command: launch.command, cwd: launch.cwd, user, secret },
+      sockets: hasPipe ? (launch.confinement === undefined ? 1 : 2) : 0,
       args: address === undefined ? launch.args : [...launch.args, `--peer.address=${address}`],
       env: { ...chaincodeEnvironment(id, mspId), CORE_PEER_ADDRESS: address, ...options.env, ...launch.env },
       // Standard output belongs to the application that hosts the peer.
@@ -93,7 +92,9 @@ export async function startProcess(launch: Launch, chaincode: RegisteredChaincod
     },
   }
   listener?.add(owner)
-  const piped = child.pipe && connectPipe(child.pipe, owner, LIMITS, clock)
+  const [pipe, files] = [child.socket(3), child.socket(4)]
+  const piped = pipe && connectPipe(pipe, owner, LIMITS, clock)
+  if (files !== undefined) launch.confinement?.serve(files)
 
   const ended = child.exited.then(async ({ description }) => {
     timer.cancel()

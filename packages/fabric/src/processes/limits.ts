@@ -8,9 +8,5 @@ export const MAX_RESTART_BACKOFF_MS = 10_000
 export const STABLE_AFTER_MS = 10_000
 /** How long a process on a pipe may ignore a heartbeat after an invocation has timed out, before it is killed. */
 export const HEARTBEAT_GRACE_MS = 2000
-/** How long the peer reads the remaining output of a process that has ended, whose children may hold the pipes open. */
-export const OUTPUT_DRAIN_MS = 1000
-/** How much of the end of a process's output goes into an error message. */
-export const MAX_OUTPUT_TAIL_CHARS = 4000
 /** How much of a build tool's standard output is returned to the builder. */
 export const MAX_TOOL_OUTPUT_CHARS = 1024 * 1024

@@ -3,13 +3,7 @@ import { chmod, lchown, mkdir, readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { promisify } from 'node:util'
-
-/** An account of the operating system. */
-export interface OsUser {
-  readonly name: string
-  readonly uid: number
-  readonly gid: number
-}
+import type { OsUser } from '@heddle/chaincode-node'
 
 /**
  * Looks up a user given as a name or as `UID:GID`.

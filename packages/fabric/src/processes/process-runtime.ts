@@ -10,9 +10,10 @@ import {
   type PluginContext,
 } from '@heddle/api/chaincode-runtime'
 import type { Logger } from '@heddle/api/utilities'
+import { nodePathsOf, type OsUser } from '@heddle/chaincode-node'
 import { type Build, BuildStore, SharedBuilds } from './build-store.ts'
 import type { ProcessOptions } from './options.ts'
-import { type OsUser, openPath, resolveUser } from './os-user.ts'
+import { openPath, resolveUser } from './os-user.ts'
 import { Supervisor } from './supervisor.ts'
 
 export type ProcessRuntimeContext = Pick<PluginContext, 'node' | 'mspId' | 'base' | 'local'> & {
@@ -70,7 +71,7 @@ export class ProcessRuntime implements ChaincodeRuntime {
       const supervisor = new Supervisor({
         ...{ name: build.project.name, id, mspId, user: this.user, options: this.options },
         ...{ clock: environment.clock, logger: this.logger },
-        launch: () => build.builder.launch(build.project),
+        launch: () => build.builder.launch(build.project, nodePathsOf(this.context)),
         closed: () => {
           this.chaincodes.delete(chaincode)
           // A build that does not start may be damaged, for example by a power loss.

@@ -1,11 +1,10 @@
 import { basename } from 'node:path'
 import type { Clock, Logger } from '@heddle/api/utilities'
+import { Child, type OsUser } from '@heddle/chaincode-node'
 import type { BuildContext, Builder, Project } from './builder.ts'
-import { Child } from './child.ts'
 import { buildEnvironment } from './environment.ts'
 import { MAX_TOOL_OUTPUT_CHARS } from './limits.ts'
 import { allowsUnconfined, type ProcessOptions } from './options.ts'
-import type { OsUser } from './os-user.ts'
 
 export interface BuildDeps {
   /** The separate user and its home folder, which holds the caches of the build tools. */

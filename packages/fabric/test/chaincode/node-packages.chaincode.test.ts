@@ -63,7 +63,7 @@ describe('an installed Node.js package', () => {
     })
     const files = { 'index.js': "const { ClassicLevel } = require('classic-level')\nmodule.exports = () => ClassicLevel.name" }
     expect(await (await deploy({}, files, trusting))('name')).toBe('ClassicLevel')
-    await expect(installNode(open, {}, files)).rejects.toThrow(/restricted/)
+    await expect(installNode(open, {}, files)).rejects.toThrow(/Cannot load native addon/)
   })
 
   it('cannot reach the files, environment or process of its peer', async () => {

@@ -30,9 +30,9 @@ describe('resolveConfig', () => {
     expect([config.stateDb.use, config.chaincodeRuntime.use, config.folder]).toEqual(['memory', 'inline', undefined])
   })
 
-  it('from a file, defaults to the worker runtime and a data folder next to the file', () => {
+  it('from a file, defaults to the process runtime and a data folder next to the file', () => {
     const config = resolveConfig({ organizations: ['Org1'] }, { from: 'file', base: 'file:///srv/net/network.yaml' })
-    expect([config.stateDb.use, config.chaincodeRuntime.use, config.folder]).toEqual(['level', 'worker', '/srv/net/data'])
+    expect([config.stateDb.use, config.chaincodeRuntime.use, config.folder]).toEqual(['level', 'process', '/srv/net/data'])
   })
 
   it('takes certificates.renewBeforeFraction', () => {

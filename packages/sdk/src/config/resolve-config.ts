@@ -40,7 +40,7 @@ import { NETWORK_SCHEMA } from './schema.ts'
 export interface ConfigOrigin {
   /** The file URL of the config file or calling module, against which relative paths and plugin names are resolved. */
   readonly base?: string | undefined
-  /** `file` defaults to the worker runtime and folder storage; `code` to the inline runtime and memory. */
+  /** `file` defaults to the process runtime and folder storage; `code` to the inline runtime and memory. */
   readonly from: 'code' | 'file'
   /** Returns the file position of a config path, for error messages. */
   readonly locate?: (path: readonly (string | number)[]) => string
@@ -118,7 +118,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       Object.entries(definition.stateDbByPeer ?? {}).map(([peer, each]) => [peer, reference(each, '')]),
     ),
     identity: reference(definition.identity, DEFAULTS['identity.use'].value),
-    chaincodeRuntime: reference(definition.chaincodeRuntime, origin.from === 'file' ? 'worker' : 'inline'),
+    chaincodeRuntime: reference(definition.chaincodeRuntime, origin.from === 'file' ? 'process' : 'inline'),
     externalChaincode: definition.externalChaincode === undefined ? undefined : reference(definition.externalChaincode, ''),
     processChaincode: reference(definition.processChaincode, DEFAULTS['processChaincode.use'].value),
     allowedChaincode: definition.allowedChaincode ?? DEFAULTS.allowedChaincode.value,

@@ -9,8 +9,10 @@ const GROWTH_BYTES = 24 << 20
 /**
  * Returns a function for the thread to call between its steps. With the V8 flags of the `heddle` command, unused buffers are collected late,
  * so a caller's large reads would otherwise fill the thread with garbage until it is terminated.
+ *
+ * @param publish is called when `progress` has changed
  */
-export function bufferCollector(progress: Int32Array): () => void {
+export function bufferCollector(progress: Int32Array, publish = () => {}): () => void {
   let checkedAt = 0
   let least = 0
   return () => {
@@ -20,8 +22,10 @@ export function bufferCollector(progress: Int32Array): () => void {
     least = Math.min(least, buffers)
     if (buffers - least <= Math.max(GROWTH_BYTES, heap / 4)) return
     Atomics.store(progress, COLLECTION, Collection.RUNNING)
+    publish()
     collectGarbage()
     Atomics.store(progress, COLLECTION, Collection.FINISHED)
+    publish()
     least = getHeapStatistics().external_memory
   }
 }

@@ -1,15 +1,13 @@
 import process from 'node:process'
-import type { Readable } from 'node:stream'
 import { setImmediate, setTimeout } from 'node:timers'
-import { Worker } from 'node:worker_threads'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { interrupted } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable, Clock } from '@heddle/api/utilities'
 import { InFlightMap, writeLogLine } from '@heddle/api/utilities'
 import { compact, type LedgerOperation, type LedgerReply, plainError, restoredError } from '../../shim/ledger-messages.ts'
-import { forEachLine } from './console-lines.ts'
-import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
+import type { Isolate, IsolateKind } from './isolate.ts'
+import { MemoryMonitor } from './memory-monitor.ts'
 import { packInvocation } from './packed-invocation.ts'
 import {
   batching,
@@ -17,7 +15,7 @@ import {
   Collection,
   EXITED_BY,
   type FromWorker,
-  IS_BLOCKED,
+  markStarted,
   mayHaveStarted,
   PROGRESS_BYTES,
   type ToWorker,
@@ -51,9 +49,9 @@ interface Running extends Task {
   failure: unknown
 }
 
-/** A worker thread that runs one chaincode. It exits at the first crash, and its pool replaces it. */
+/** The thread that runs one chaincode, in the peer's process or in its own. It exits at the first crash, and its pool replaces it. */
 export class ChaincodeThread {
-  private readonly worker: Worker
+  private readonly isolate: Isolate
   private readonly memory: MemoryMonitor
   private readonly name: string
   private readonly running = new InFlightMap<number, Running>()
@@ -71,59 +69,40 @@ export class ChaincodeThread {
   /** Resolves when the thread has exited, for any reason. */
   readonly ended: Promise<void>
 
-  constructor(setup: ChaincodeSetup, limits: ThreadLimits, clock: Clock) {
+  constructor(kind: IsolateKind, setup: ChaincodeSetup, limits: ThreadLimits, clock: Clock) {
     this.name = setup.name
-    const file = import.meta.url.endsWith('.ts') ? './worker.ts' : './worker.js'
-    this.worker = new Worker(new URL(file, import.meta.url), {
-      name: `chaincode ${setup.name}`,
-      workerData: { ...setup, progress: this.progress } satisfies WorkerSetup,
-      stdout: true,
-      stderr: true,
-      // Threads inherit the flags of the process, but `--input-type` is valid only for string input and would make a
-      // thread fail.
-      ...(process.execArgv.some((flag) => flag.startsWith('--input-type')) ? { execArgv: [] } : {}),
-      resourceLimits: { maxOldGenerationSizeMb: limits.memoryLimit * HARD_LIMIT_FACTOR, maxYoungGenerationSizeMb: 16 },
-    })
     // Standard output belongs to the application, so chaincode output goes to standard error with a prefix that names
     // its source.
     const print = (line: string): void => writeLogLine(`[${setup.name} ${setup.mspId}] ${line}`)
-    for (const stream of [this.worker.stdout, this.worker.stderr]) {
-      unrefStream(stream)
-      forEachLine(stream, print)
-    }
-    this.memory = new MemoryMonitor(this.worker, limits.memoryLimit, clock, (used) => {
-      const data = { chaincode: setup.name, used, limit: limits.memoryLimit }
-      const message = `chaincode ${setup.name} used ${used} MB of memory, more than its limit of ${limits.memoryLimit} MB`
-      void this.terminate(new ChaincodeError('CHAINCODE_CRASHED', message, data))
-    })
+    this.memory = new MemoryMonitor(
+      () => this.isolate.usedMegabytes(),
+      limits.memoryLimit,
+      clock,
+      (used) => {
+        const data = { chaincode: setup.name, used, limit: limits.memoryLimit }
+        const message = `chaincode ${setup.name} used ${used} MB of memory, more than its limit of ${limits.memoryLimit} MB`
+        void this.terminate(new ChaincodeError('CHAINCODE_CRASHED', message, data))
+      },
+    )
     const ready = Promise.withResolvers<void>()
     const ended = Promise.withResolvers<void>()
     this.ready = ready.promise
     this.ended = ended.promise
     // A load failure goes to the callers that await `ready`, and there may be none.
     this.ready.catch(() => {})
-    const loading = clock.setTimer(LOAD_TIMEOUT_MS, () => {
-      const message = `chaincode ${setup.name} did not load within ${LOAD_TIMEOUT_MS} ms`
-      ready.reject(new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: setup.name }))
-      void this.worker.terminate()
-    })
-    let cause: unknown
-    this.worker.on('message', (message: FromWorker) => {
+    const onMessage = (message: FromWorker): void => {
       if (message?.[0] === 'ready') {
         loading.cancel()
         this.unrefIfIdle()
         ready.resolve()
       } else if (message?.[0] === 'failed') {
         ready.reject(restoredError(message[1]))
-        void this.worker.terminate()
+        void this.isolate.terminate()
       } else this.receive(message)
-    })
-    this.worker.on('error', (error) => {
-      cause = error
-    })
-    this.worker.on('exit', (code) => {
+    }
+    const onExit = (code: number | undefined, cause: unknown): void => {
       loading.cancel()
-      const crash = this.exitReason ?? crashed(this.name, code, cause)
+      const crash = this.exitReason ?? crashed(kind, this.name, code, cause)
       ready.reject(
         new ChaincodeError(
           'CHAINCODE_LOAD_FAILED',
@@ -135,6 +114,13 @@ export class ChaincodeThread {
       if (this.running.size > 0 && crash.code === 'CHAINCODE_CRASHED') print(crash.message)
       this.end(crash)
       ended.resolve()
+    }
+    const events = { message: onMessage, line: print, exit: onExit }
+    this.isolate = kind.start({ ...setup, progress: this.progress }, limits.memoryLimit, events)
+    const loading = clock.setTimer(LOAD_TIMEOUT_MS, () => {
+      const message = `chaincode ${setup.name} did not load within ${LOAD_TIMEOUT_MS} ms`
+      ready.reject(new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: setup.name }))
+      void this.isolate.terminate()
     })
   }
 
@@ -158,7 +144,7 @@ export class ChaincodeThread {
       return { abandon: () => {} }
     }
     if (this.running.size === 0) {
-      this.worker.ref()
+      this.isolate.keepAlive(true)
       this.memory.start()
     }
     this.running.set(id, { ...task, failure: undefined })
@@ -187,7 +173,7 @@ export class ChaincodeThread {
   async terminate(reason: ChaincodeError): Promise<void> {
     this.exitReason ??= reason
     // Terminate only once, because Node adds a listener for every call.
-    this.terminated ??= this.worker.terminate()
+    this.terminated ??= this.isolate.terminate()
     await this.terminated
   }
 
@@ -207,13 +193,8 @@ export class ChaincodeThread {
       this.pings.clear()
     } else if (message[0] === 'operations') this.operate(message[1], message[2])
     else if (message[0] === 'done') this.finish(message[1], message[2], message[3], message[4])
-    else if (message[0] === 'blocked') setImmediate(() => this.unblock())
+    else if (message[0] === 'blocked') setImmediate(() => this.isolate.unblock())
     else if (message[0] === 'batch') for (const each of message[1]) this.dispatch(each)
-  }
-
-  private unblock(): void {
-    Atomics.store(this.progress, IS_BLOCKED, 0)
-    Atomics.notify(this.progress, IS_BLOCKED)
   }
 
   private finish(
@@ -236,6 +217,8 @@ export class ChaincodeThread {
   private operate(id: number, operations: readonly LedgerOperation[]): void {
     const task = this.running.get(id)
     if (task === undefined) return
+    // A process that is killed cannot say so itself.
+    markStarted(this.progress, id)
     const answers: LedgerReply[] = []
     for (const operation of operations) {
       // An earlier operation may have aborted the transaction.
@@ -284,13 +267,16 @@ export class ChaincodeThread {
 
   /** Lets the process exit while the thread is idle. A terminating thread stays referenced, because a caller awaits its exit. */
   private unrefIfIdle(): void {
-    if (this.running.size === 0 && !this.isEnded) this.worker.unref()
+    if (this.running.size === 0 && !this.isEnded) this.isolate.keepAlive(false)
   }
 
   private end(reason: ChaincodeError): void {
     this.exitReason ??= reason
     this.memory.stop()
     const tasks = [...this.running.keys()].map((id) => [id, this.running.get(id)!] as const)
+    // Without a report, any invocation may be the cause. After a timeout the cause is the abandoned one, so those that have not used
+    // the ledger yet can run again.
+    if (!this.isolate.hasReportedProgress && this.abandoned === 0) for (const [id] of tasks) markStarted(this.progress, id)
     const started = tasks.filter(([id]) => mayHaveStarted(this.progress, id))
     // Without a known cause, only an invocation that had the thread to itself is blamed.
     const alone = started.length === 1 && this.abandoned === 0 ? started[0]![0] : undefined
@@ -309,21 +295,12 @@ export class ChaincodeThread {
 
   private postBatch(messages: readonly ToWorker[]): void {
     try {
-      this.worker.postMessage(messages)
+      this.isolate.post(messages)
     } catch (cause) {
       const message = `a reply to chaincode ${this.name} could not be sent to its worker`
       void this.terminate(new ChaincodeError('CHAINCODE_CRASHED', message, {}, { cause }))
     }
   }
-}
-
-/**
- * Stops a thread's output stream from keeping the process alive, which it does in spite of `unref` unless Node itself
- * reads it. This sets the flag that Node uses for that case (nodejs/node, lib/internal/worker/io.js).
- */
-function unrefStream(stream: Readable): void {
-  const flag = Object.getOwnPropertySymbols(stream).find(({ description }) => description === 'kIncrementsPortRef')
-  if (flag !== undefined) Reflect.set(stream, flag, false)
 }
 
 type Outcome = readonly [ok: boolean, value: unknown]
@@ -365,9 +342,10 @@ const LEDGER_METHODS: ReadonlySet<string> = new Set<keyof LedgerAccess>([
 ])
 
 function toFailure(error: unknown): Outcome {
-  return [false, plainError(error)]
+  return [false, portableValue(plainError(error))]
 }
 
+/** Copies the arrays in a value. A view would be sent with its whole buffer, which may hold anything of the peer's. */
 function portableValue(value: unknown): unknown {
   if (value instanceof Uint8Array) return compact(value)
   if (value instanceof Map) return new Map([...value].map(([name, each]) => [name, portableValue(each)]))
@@ -376,11 +354,11 @@ function portableValue(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, portableValue(each)]))
 }
 
-function crashed(name: string, code: number, cause: unknown): ChaincodeError {
+function crashed(kind: IsolateKind, name: string, code: number | undefined, cause: unknown): ChaincodeError {
   const why = cause instanceof Error ? cause.message : `it exited with code ${code}`
   return new ChaincodeError(
     'CHAINCODE_CRASHED',
-    `the worker of chaincode ${name} crashed: ${why}`,
+    `the ${kind.name} of chaincode ${name} crashed: ${why}`,
     { chaincode: name, exitCode: code },
     { cause },
   )

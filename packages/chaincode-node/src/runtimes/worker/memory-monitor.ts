@@ -1,26 +1,11 @@
-import type { Worker } from 'node:worker_threads'
 import type { Clock, Timer } from '@heddle/api/utilities'
 
 /** The interval between checks. */
 const CHECK_INTERVAL_MS = 50
-const MEGABYTE = 1024 * 1024
 
-/**
- * The factor by which V8's heap limit is set above the configured one. V8 terminates the entire process when a single
- * allocation jumps past its limit, as that of a growing Map does, so the configured limit is enforced from outside the
- * thread.
- */
-export const HARD_LIMIT_FACTOR = 4
-
-/** This much of the buffers does not count against the limit, because it may be garbage that the thread has yet to collect. */
-const UNCOLLECTED_MB = 64
-
-/**
- * Monitors the memory of a thread while it is busy: its heap, and its buffers, which are outside the heap and which V8
- * does not limit. The limit applies to each separately.
- */
+/** Monitors the memory of a thread or process while it is busy. */
 export class MemoryMonitor {
-  private readonly worker: Worker
+  private readonly measure: () => Promise<number>
   private readonly limit: number
   private readonly clock: Clock
   private readonly exceeded: (megabytes: number) => void
@@ -29,8 +14,9 @@ export class MemoryMonitor {
   private isChecking = false
   private checkedAt = Number.NEGATIVE_INFINITY
 
-  constructor(worker: Worker, limitMegabytes: number, clock: Clock, exceeded: (megabytes: number) => void) {
-    this.worker = worker
+  /** @param measure returns the megabytes that count against the limit */
+  constructor(measure: () => Promise<number>, limitMegabytes: number, clock: Clock, exceeded: (megabytes: number) => void) {
+    this.measure = measure
     this.limit = limitMegabytes
     this.clock = clock
     this.exceeded = exceeded
@@ -56,10 +42,9 @@ export class MemoryMonitor {
     this.isChecking = true
     let used: number
     try {
-      const { used_heap_size: heap, external_memory: buffers } = await this.worker.getHeapStatistics()
-      used = Math.max(heap / MEGABYTE, buffers / MEGABYTE - UNCOLLECTED_MB)
+      used = await this.measure()
     } catch {
-      // The thread has exited, which its owner handles.
+      // It has exited, which its owner handles.
       return
     }
     this.isChecking = false

@@ -2,7 +2,7 @@ import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import type { LedgerOperation, LedgerReply, PlainError } from '../../shim/ledger-messages.ts'
 import type { PackedInvocation } from './packed-invocation.ts'
 
-/** The messages between the host and a worker. They are tuples of plain data, which are the cheapest to clone. */
+/** The messages between the host and a worker thread or process. They are tuples of plain data, which are the cheapest to clone. */
 
 // The host always posts an array of these.
 export type ToWorker =
@@ -22,8 +22,10 @@ export type FromWorker =
       error: PlainError | undefined,
     ]
   | readonly ['pong']
-  // The thread is blocked until the host has dealt with all earlier messages, and clears IS_BLOCKED.
+  // The thread is blocked until the host has dealt with all earlier messages.
   | readonly ['blocked']
+  // Only from a process, which shares no memory with the host.
+  | readonly ['progress', progress: Int32Array]
   | readonly ['batch', messages: readonly FromWorker[]]
 
 type Batcher<T> = ((message: T) => void) & { flush(): void }
@@ -68,7 +70,7 @@ export function mayHaveStarted(progress: Int32Array, id: number): boolean {
 
 /** The data with which a worker is started. */
 export interface WorkerSetup {
-  /** Invocation numbers in shared memory, which the host can read after the thread has ended. */
+  /** Invocation numbers, which the host can read after the worker has ended. A thread has them in shared memory. */
   readonly progress: Int32Array
   readonly name: string
   readonly url: string

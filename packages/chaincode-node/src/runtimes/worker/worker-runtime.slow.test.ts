@@ -10,10 +10,15 @@ import { setFlagsFromString } from 'node:v8'
 import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { defaultSimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { rwsetOf, type TestPeer, testPeer } from '../../../../core/test/support/endorse/endorsement.fixture.ts'
 import { SystemClock } from '../../../test/support/chaincode/worker/system-clock.fixture.ts'
-import { WorkerRuntime } from './worker-runtime.ts'
+import { processes } from '../process/process-runtime.ts'
+import type { IsolateKind } from './isolate.ts'
+import { PooledRuntime } from './pooled-runtime.ts'
+import { THREADS } from './thread-isolate.ts'
+
+const KINDS = [THREADS, processes({ node: { configuration: undefined, folder: undefined }, env: {} })]
 
 const USE_BUILD = ['--import', new URL('../../../../sdk/test/support/use-built-sources.ts', import.meta.url).href]
 
@@ -23,10 +28,25 @@ const hostile = (name?: string): ChaincodeSource => ({
   ...(name === undefined ? {} : { export: name }),
 })
 
+/** Resolves when `collectsSlowly` has announced its collection. A thread's output would wait for that to end. */
+async function collectionStarted(kind: IsolateKind): Promise<void> {
+  if (kind === THREADS) {
+    const channel = new BroadcastChannel('gc')
+    await once(channel, 'message')
+    return channel.close()
+  }
+  const { promise, resolve } = Promise.withResolvers<void>()
+  using _ = vi.spyOn(process.stderr, 'write').mockImplementation(() => {
+    resolve()
+    return true
+  })
+  await promise
+}
+
 const text = (payload: Uint8Array | undefined): string => Buffer.from(payload ?? []).toString()
 
-describe('chaincode in a worker', () => {
-  const runtime = new WorkerRuntime('Org1MSP', new SystemClock(), { memoryLimit: 64, grace: 50 })
+describe.each(KINDS)('chaincode in a $name', (kind) => {
+  const runtime = new PooledRuntime(kind, 'Org1MSP', new SystemClock(), { memoryLimit: 64, grace: 50 })
   let peer: TestPeer
 
   beforeAll(async () => {
@@ -187,9 +207,9 @@ describe('an idle worker', () => {
   })
 })
 
-describe('a worker whose invocation times out', () => {
+describe.each(KINDS)('a $name whose invocation times out', (kind) => {
   const clock = new ManualClock()
-  const runtime = new WorkerRuntime('Org1MSP', new SystemClock(), { grace: 50 })
+  const runtime = new PooledRuntime(kind, 'Org1MSP', new SystemClock(), { grace: 50 })
   let peer: TestPeer
 
   beforeAll(async () => {
@@ -212,10 +232,8 @@ describe('a worker whose invocation times out', () => {
 
   it('does not take a long garbage collection for an endless loop', async () => {
     const first = text((await peer.invoke({ args: ['counts'] })).response?.payload)
-    const channel = new BroadcastChannel('gc')
     const collecting = peer.invoke({ args: ['collectsSlowly'] })
-    await once(channel, 'message')
-    channel.close()
+    await collectionStarted(kind)
     clock.advance(1_000)
     await expect(collecting).rejects.toMatchObject({ code: 'CHAINCODE_TIMEOUT' })
     expect(Number(text((await peer.invoke({ args: ['counts'] })).response?.payload))).toBe(Number(first) + 1)

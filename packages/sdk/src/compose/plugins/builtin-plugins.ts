@@ -1,5 +1,6 @@
 import type { PluginKind } from '@heddle/api'
 import type { PluginReference } from '@heddle/api/utilities'
+import type { ProcessRuntimeOptions } from '@heddle/chaincode-node/confined'
 import type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
 import { type PluginCatalog, resolveFirst } from '@heddle/core/internal/compose/plugins/find-plugin'
 import { type LoadedPlugin, loadFromCatalog } from '@heddle/core/internal/compose/plugins/load-plugin'
@@ -16,6 +17,7 @@ const BUILTIN_PLUGINS: PluginCatalog['builtins'] = {
   x509: () => import('@heddle/identity-x509'),
   inline: () => import('@heddle/chaincode-node/inline'),
   worker: () => import('@heddle/chaincode-node/worker'),
+  process: () => import('@heddle/chaincode-node/confined'),
   deliver: () => import('@heddle/core/internal/node/peer/dissemination/plugin'),
 }
 
@@ -59,5 +61,6 @@ export const builtin = {
   files: byName<'blockStore', BlockFilesOptions>('files'),
   x509: byName<'identity', X509IdentityOptions>('x509'),
   worker: byName<'chaincodeRuntime', WorkerRuntimeOptions>('worker'),
+  process: byName<'chaincodeRuntime', ProcessRuntimeOptions>('process'),
   deliver: byName<'dissemination', DeliverOptions>('deliver'),
 } as const

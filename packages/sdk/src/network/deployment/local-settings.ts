@@ -98,7 +98,7 @@ async function confinementOf({ server, project, runtime }: ChaincodeConfig, defa
   if (server !== undefined) return 'external'
   const { capabilities } = await loadPlugin('chaincodeRuntime', runtime ?? defaults.chaincodeRuntime, defaults.base)
   if (capabilities.sandboxed !== true) {
-    if (project !== undefined) return 'process'
+    if (project !== undefined || capabilities.confined === true) return 'process'
     return capabilities.isolated ? 'worker' : 'inline'
   }
   // A folder that is not a project is reported when it is loaded.

@@ -1,5 +1,8 @@
 import { pbkdf2Sync } from 'node:crypto'
+import { writeSync } from 'node:fs'
 import { parentPort } from 'node:worker_threads'
+import { encodeFrame } from '../../../../src/confinement/frames.ts'
+import { TO_PEER_FD } from '../../../../src/runtimes/process/sockets.ts'
 import { defineChaincode } from '../../../../src/shim/chaincode.ts'
 
 let calls = 0
@@ -77,11 +80,12 @@ export default defineChaincode({
   async readsOften(stub, key) {
     for (let i = 0; i < 25; i++) await stub.getState(key!)
   },
-  /** Causes a garbage collection that is as slow as that of a large heap, and announces it on the broadcast channel `gc`. */
+  /** Causes a garbage collection that is as slow as that of a large heap, and announces it: in a thread on the broadcast channel `gc`. */
   async collectsSlowly(stub) {
     const channel = new BroadcastChannel('gc')
     globalThis.gc = (() => {
-      channel.postMessage('started')
+      if (parentPort === null) console.log('collecting')
+      else channel.postMessage('started')
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250)
     }) as NodeJS.GCFunction
     leaked.push(Buffer.alloc(32 << 20))
@@ -135,9 +139,9 @@ export default defineChaincode({
     for (const key of ['a', 'b']) await stub.putState(key, Buffer.alloc(Number(size)))
   },
   forges() {
-    parentPort!.postMessage(null)
-    parentPort!.postMessage(['operations', 1, [[1, 'constructor']]])
-    parentPort!.postMessage(['done'])
+    for (const message of [null, ['operations', 1, [[1, 'constructor']]], ['done']])
+      if (parentPort === null) writeSync(TO_PEER_FD, encodeFrame(message))
+      else parentPort.postMessage(message)
     return new Promise(() => {})
   },
   msp: (stub) => stub.getMspID(),

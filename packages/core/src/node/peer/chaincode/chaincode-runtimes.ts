@@ -67,11 +67,17 @@ export class ChaincodeRuntimes {
    *
    * @throws ChaincodeError CHAINCODE_LOAD_FAILED if the operator does not allow that
    */
-  allowedMode(name: string, source: ChaincodeSource, { sandboxed = false } = this.plugins.capabilities): ChaincodeMode {
+  allowedMode(
+    name: string,
+    source: ChaincodeSource,
+    { sandboxed = false, confined = false } = this.plugins.capabilities,
+  ): ChaincodeMode {
     let mode: ChaincodeMode = sandboxed ? 'sandbox' : 'module'
     if (source.kind === 'server') mode = 'external'
     else if (needsBuild(source) && !(sandboxed && source.type === 'node')) mode = 'process'
     const { allowed } = this.plugins
+    // A confined module is both, so that a list can allow it and still exclude the peer's own process.
+    if (mode === 'module' && confined && !allowed.includes(mode)) mode = 'process'
     if (allowed.includes(mode)) return mode
     const message = `chaincode ${name} would run ${MODE_PHRASES[mode]}, but ${this.node} is restricted by allowedChaincode: [${allowed.join(', ')}]`
     throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name, mode })
@@ -85,7 +91,7 @@ export class ChaincodeRuntimes {
     let runtime = this.defaultRuntime
     if (plugin !== undefined) runtime = await this.start(plugin.create())
     else if (mode === 'external') runtime = await this.sharedRuntime(plugins.external)
-    else if (mode === 'process') runtime = await this.sharedRuntime(plugins.processes)
+    else if (mode === 'process' && needsBuild(source)) runtime = await this.sharedRuntime(plugins.processes)
     return mode === 'sandbox' && needsBuild(source)
       ? this.buildAndLoad(runtime, name, source)
       : plugins.load(runtime, name, source)

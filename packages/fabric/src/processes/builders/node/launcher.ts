@@ -17,9 +17,6 @@ export interface LauncherSetup extends Omit<ProcessSetup, 'id' | 'mspId'> {
 function launch({ env, ...setup }: LauncherSetup): void {
   const { CORE_CHAINCODE_ID_NAME: id = '', CORE_PEER_LOCALMSPID: mspId = '' } = process.env
   Object.assign(process.env, env)
-  // The permission model does not cover signals, and SIGUSR1 would open the peer's inspector.
-  if (process.permission !== undefined)
-    for (const name of ['kill', '_kill', '_debugProcess']) Reflect.deleteProperty(process, name)
   module.setSourceMapsSupport(true)
   // The pipe is opened late, so that the process ends if the chaincode never starts.
   let pipe: Socket | undefined

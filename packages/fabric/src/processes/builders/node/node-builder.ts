@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { confine } from '@heddle/chaincode-node'
 import { declaredModule } from '@heddle/sdk/host'
 import type { Builder, Launch, Project } from '../../builder.ts'
 import { allowsUnconfined } from '../../options.ts'
@@ -10,7 +11,6 @@ import { checkInstalled, removeLinks, restoreDependencies } from './dependencies
 import type { LauncherSetup } from './launcher.ts'
 import { findDependency, findFile, type Manifest, readManifest } from './manifest.ts'
 import { hasBuild, isCompiled, runOwnBuild } from './own-build.ts'
-import { permissionFlags } from './permissions.ts'
 import { parseStartScript, type StartCommand } from './start-script.ts'
 
 const LAUNCHER = new URL(import.meta.url.endsWith('.ts') ? './launcher.ts' : './launcher.js', import.meta.url)
@@ -42,27 +42,36 @@ export const nodeBuilder: Builder = {
     throw new Error(`the entry point ${entry.slice(0, 200)} does not exist${advice}`)
   },
 
-  launch(project) {
-    const { name, folder, options } = project
+  launch(project, node) {
+    const { name, folder, isInstalled, options } = project
     const { manifest, start } = planOf(project)
     if (start === 'shell') return npmStart(project, manifest)
     const entry = start === 'module' ? findFile(folder, manifest.main)! : entryPoint(folder, start)
     const isEntryPoint = start !== 'module'
     const env = isEntryPoint ? start.env : {}
     const setup: LauncherSetup = { name, url: pathToFileURL(entry).href, isEntryPoint, env }
-    const program = isEntryPoint
-      ? // fabric-shim insists on an address, although it does not dial it.
-        [...start.flags, `--import=${LAUNCHER.href}`, entry, ...start.args, '--peer.address', 'peer:7052']
-      : [fileURLToPath(LAUNCHER)]
-    // Each change restarts the chaincode, which spends most of that time compiling its dependencies.
-    const cache = options.development ? { NODE_COMPILE_CACHE: join(folder, 'node_modules', '.cache', 'heddle') } : {}
-    return {
+    const flags = isEntryPoint ? start.flags : []
+    // fabric-shim insists on an address, although it does not dial it.
+    const main = isEntryPoint ? [entry, ...start.args, '--peer.address', 'peer:7052'] : []
+    const launch = {
       command: process.execPath,
-      args: [...(options.development ? [] : permissionFlags(project, manifest)), ...program],
       cwd: folder,
-      env: { ...cache, HEDDLE_CHAINCODE: JSON.stringify(setup) },
+      env: { HEDDLE_CHAINCODE: JSON.stringify(setup) },
       transport: 'pipe',
+    } as const
+    if (options.development) {
+      const program = isEntryPoint ? [`--import=${LAUNCHER.href}`, ...main] : [fileURLToPath(LAUNCHER)]
+      // Each change restarts the chaincode, which spends most of that time compiling its dependencies.
+      const cache = { NODE_COMPILE_CACHE: join(folder, 'node_modules', '.cache', 'heddle') }
+      return { ...launch, args: [...flags, ...program], env: { ...launch.env, ...cache } }
     }
+    const module = findFile(folder, manifest.main) ?? entry
+    const tools = isEntryPoint && start.file === undefined ? [entry] : []
+    const confinement = confine({ launcher: LAUNCHER, module, tools, project: folder, ownsProject: isInstalled }, node)
+    // Native addons are built by install scripts, for which the operator has already opted in. Their usual loader,
+    // node-gyp-build, looks for Alpine's release file to choose a C library.
+    const addons = options.installScripts && options.unconfined ? ['--allow-addons', '--allow-fs-read=/etc/alpine-release'] : []
+    return { ...launch, args: [...flags, ...addons, ...confinement.args, ...main], confinement }
   },
 }
 

@@ -1,11 +1,23 @@
 import { type ChildProcess, type IOType, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import type { Socket } from 'node:net'
 import process from 'node:process'
 import type { Duplex } from 'node:stream'
-import { forEachLine } from '@heddle/chaincode-node'
-import { MAX_OUTPUT_TAIL_CHARS, OUTPUT_DRAIN_MS } from './limits.ts'
-import type { OsUser } from './os-user.ts'
+import { forEachLine } from '../runtimes/worker/console-lines.ts'
 
+/** How long the peer reads the remaining output of a process that has ended, whose children may hold the pipes open. */
+const OUTPUT_DRAIN_MS = 1000
+/** How much of the end of a process's output goes into an error message. */
+const MAX_OUTPUT_TAIL_CHARS = 4000
+
+/** An account of the operating system. */
+export interface OsUser {
+  readonly name: string
+  readonly uid: number
+  readonly gid: number
+}
+
+/** How to start a {@link Child}. */
 export interface ChildOptions {
   readonly command: string
   readonly args: readonly string[]
@@ -13,8 +25,8 @@ export interface ChildOptions {
   /** The complete environment. */
   readonly env: NodeJS.ProcessEnv
   readonly user: OsUser | undefined
-  /** Whether the process gets a duplex socket as file descriptor 3. */
-  readonly hasPipe?: boolean
+  /** The number of duplex sockets that the process gets, as file descriptors 3 and up. Default: 0. */
+  readonly sockets?: number
   /** A string that is removed from the output. */
   readonly secret?: string
   onLine(line: string, stream: 'stdout' | 'stderr'): void
@@ -23,6 +35,8 @@ export interface ChildOptions {
 /** How a process ended. */
 export interface Exit {
   readonly isSuccess: boolean
+  /** Undefined if the process was ended by a signal, or did not start. */
+  readonly status?: number | undefined
   /** Completes a sentence whose subject is the process, such as `exited with status 1`. */
   readonly description: string
 }
@@ -66,21 +80,23 @@ export class Child {
   /** Resolves when the process has ended and its output has been read. It never rejects. */
   readonly exited: Promise<Exit>
   private readonly process: ChildProcess
+  private readonly reaper: ChildProcess | undefined
   private outputTail = ''
   private hasExited = false
 
-  constructor({ command, args, cwd, env, user, hasPipe = false, secret, onLine }: ChildOptions) {
+  constructor({ command, args, cwd, env, user, sockets = 0, secret, onLine }: ChildOptions) {
     // The reaper runs as the peer's user and in its own session, so neither Ctrl-C nor a separate user can end it.
     const reaper = HAS_PROCESS_GROUPS
       ? spawn('/bin/sh', ['-c', REAPER_SCRIPT], { detached: true, env: {}, stdio: ['pipe', 'ignore', 'ignore'] })
       : undefined
+    this.reaper = reaper
     // Without its reaper, the process would be unsupervised.
     reaper?.on('error', () => this.kill())
     reaper?.stdin?.on('error', () => {})
     try {
       this.process = spawnClean(command, args, {
         ...{ cwd, env, uid: user?.uid, gid: user?.gid, detached: HAS_PROCESS_GROUPS },
-        stdio: hasPipe ? ['ignore', 'pipe', 'pipe', 'pipe'] : ['ignore', 'pipe', 'pipe'],
+        stdio: ['ignore', ...Array<IOType>(2 + sockets).fill('pipe')],
       })
     } catch (error) {
       reaper?.stdin?.end()
@@ -122,14 +138,26 @@ export class Child {
           resolve({ isSuccess: false, description: spawnFailure({ code, message }, cwd, user) })
           return
         }
-        resolve({ isSuccess: status === 0, description: signal ? `was ended by ${signal}` : `exited with status ${status}` })
+        const description = signal ? `was ended by ${signal}` : `exited with status ${status}`
+        resolve({ isSuccess: status === 0, status: status ?? undefined, description })
       })
     })
   }
 
-  /** The peer's end of file descriptor 3; undefined if the process has none or could not be started. */
-  get pipe(): Duplex | undefined {
-    return (this.process.stdio?.[3] ?? undefined) as Duplex | undefined
+  /** Undefined if the process could not be started. */
+  get pid(): number | undefined {
+    return this.process.pid
+  }
+
+  /** Returns the peer's end of a file descriptor; undefined if the process has none or could not be started. */
+  socket(fd: number): Duplex | undefined {
+    return (this.process.stdio?.[fd] ?? undefined) as Duplex | undefined
+  }
+
+  /** Sets whether the process keeps this one alive, which it does at first. */
+  keepAlive(isKept: boolean): void {
+    const handles = [this.process, this.reaper].flatMap((each) => [each, ...((each?.stdio ?? []) as (Socket | null)[])])
+    for (const handle of handles) if (handle && !('destroyed' in handle && handle.destroyed)) handle[isKept ? 'ref' : 'unref']()
   }
 
   /** Appends the end of the process's output to a message. */

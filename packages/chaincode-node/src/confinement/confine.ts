@@ -1,0 +1,53 @@
+import { join } from 'node:path'
+import type { Duplex } from 'node:stream'
+import { fileURLToPath } from 'node:url'
+import { FileServer } from './file-server.ts'
+import { type NodePaths, ReadPolicy, realPathOf } from './read-policy.ts'
+
+/** The Node.js program that a confined process runs. */
+export interface ConfinedProgram {
+  /** The URL of a module that the process imports first. */
+  readonly launcher: URL
+  /** The path of the chaincode's main module. */
+  readonly module: string
+  /** Modules of other packages that the process runs without importing them by name. */
+  readonly tools?: readonly string[]
+  /** The chaincode's project. Default: the package of `module`. */
+  readonly project?: string
+  /**
+   * Whether the process may also open the files of `project` itself. Set it only for a folder of the peer's own, without links to
+   * folders: the permission model cancels `link/..` without resolving the link, so one link would open every file.
+   */
+  readonly ownsProject?: boolean
+}
+
+/** How to start a confined process. */
+export interface Confinement {
+  /** The arguments for Node. The path and the arguments of a main program may follow them. */
+  readonly args: readonly string[]
+  /** Call this with the peer's end of a duplex socket that the process has as file descriptor 4. */
+  serve(socket: Duplex): void
+}
+
+/**
+ * Confines a process with Node's permission model. It can open no file, start no process or thread, and load no addon. It gets its
+ * modules and their files from the peer, which decides by their real paths.
+ */
+export function confine({ launcher, module, tools = [], project, ownsProject }: ConfinedProgram, node: NodePaths): Confinement {
+  const boot = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? './boot.ts' : './boot.js', import.meta.url))
+  const policy = new ReadPolicy(node)
+  policy.addPackage(realPathOf(module), project && realPathOf(project))
+  for (const tool of tools) policy.addPackage(realPathOf(tool))
+  const readable = [boot, ...(ownsProject && project !== undefined ? [join(realPathOf(project), '*')] : [])]
+  return {
+    args: [
+      '--permission',
+      ...readable.map((path) => `--allow-fs-read=${path}`),
+      // SQLite opens files without asking the permission model.
+      '--no-experimental-sqlite',
+      '--disable-warning=ExperimentalWarning',
+      ...[boot, launcher.href],
+    ],
+    serve: (socket) => void new FileServer(policy).serve(socket.on('error', () => {})),
+  }
+}
