@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
+import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -82,7 +82,7 @@ describe('a chaincode package', () => {
       ...Object.fromEntries(Object.keys(packages).map((each) => [`${each}/index.js`, ''])),
       'node_modules/.package-lock.json': JSON.stringify({ packages }),
     })
-    const kept = ['node_modules/.package-lock.json', 'node_modules/a/index.js', 'package.json', 'vendor/a.tgz']
+    const kept = ['node_modules/a/index.js', 'package.json', 'vendor/a.tgz']
     expect((await contents(path, true)).names).toEqual(kept.map((name) => `src/${name}`))
   })
 
@@ -155,6 +155,64 @@ describe('a chaincode package', () => {
     const path = await project('listed', { ...Object.fromEntries(all), 'package.json': JSON.stringify(manifest) })
     await writeFile(join(path, 'src/earlier.tar.gz'), await packageFolder(path, 'l'))
     expect((await contents(path)).names).toEqual(kept.map((name) => `src/${name}`))
+  })
+
+  const namesOf = async (name: string, files: Record<string, string>, inner = '.'): Promise<string[]> =>
+    (await contents(join(await project(name, files), inner))).names.map((each: string) => each.replace(/^src\//, ''))
+
+  it('leaves out what npm ignores, and every network file, but keeps the lockfile', async () => {
+    const files = {
+      ...{ 'package.json': '{}', 'package-lock.json': '{}', 'index.js': '', 'seed.json': '{ "organizations": [] }' },
+      ...{ '.gitignore': 'token\n*.csv\npackage-lock.json', token: '', 'lib/customers.csv': '', 'lib/.mvn/a': '' },
+      ...{ 'keys/.gitignore': '*', 'keys/priv_sk': '-----BEGIN PRIVATE KEY-----' },
+      ...{
+        'network.yaml': '',
+        'network.yaml.bak': 'organizations: [A]\nstateDb: x',
+        'lib/prod.json': '{"organizations":[],"nodes":{}}',
+      },
+    }
+    expect(await namesOf('ignoring', files)).toEqual(['index.js', 'package-lock.json', 'package.json', 'seed.json'])
+    const listed = { ...files, 'package.json': '{ "files": ["network.yaml", ".gitignore", "lib"] }' }
+    expect(await namesOf('listing', listed)).toEqual(['index.js', 'lib/customers.csv', 'package-lock.json', 'package.json'])
+  })
+
+  it("follows .npmignore before .gitignore, and the ignore file of a workspace's root", async () => {
+    const files = { 'package.json': '{}', '.npmignore': 'a', '.gitignore': 'b', a: '', b: '' }
+    expect(await namesOf('npmignore', files)).toEqual(['b', 'package.json'])
+    const workspace = {
+      'package.json': '{ "workspaces": ["cc"] }',
+      '.gitignore': 'token',
+      'cc/package.json': '{}',
+      'cc/token': '',
+    }
+    expect(await namesOf('workspace', workspace, 'cc')).toEqual(['package.json'])
+  })
+
+  it('keeps the output of a build that git ignores', async () => {
+    const sources = { 'src/index.ts': '', 'src/b.ts': '', 'local.js': '', '.gitignore': 'dist\n*.js' }
+    const apart = { ...sources, 'package.json': '{ "main": "./dist/index.js" }', 'dist/index.js': '', 'dist/lib/b.js': '' }
+    expect(await namesOf('apart', apart)).toEqual(['dist/index.js', 'dist/lib/b.js', 'package.json', 'src/b.ts', 'src/index.ts'])
+    const beside = { ...sources, 'package.json': '{ "main": "src/index.js" }', 'src/index.js': '', 'src/b.js': '' }
+    expect(await namesOf('beside', beside)).toEqual(['package.json', 'src/b.js', 'src/b.ts', 'src/index.js', 'src/index.ts'])
+  })
+
+  it('keeps the sources of a project that the peer must build, and nothing that git ignores', async () => {
+    const manifest = JSON.stringify({ main: 'dist/index.js', files: ['dist'], scripts: { build: 'tsc' } })
+    const files = { 'package.json': manifest, 'tsconfig.json': '', 'src/index.ts': '', '.gitignore': 'token', token: '' }
+    expect(await namesOf('to build', files)).toEqual(['package.json', 'src/index.ts', 'tsconfig.json'])
+  })
+
+  it('refuses a key in any ordinary form', async () => {
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+    const pem = String(privateKey.export({ type: 'pkcs8', format: 'pem' }))
+    const path = await project('forms', {
+      'package.json': '{}',
+      'a.pem': `${'# a comment\n'.repeat(9)}${pem}`,
+      'quote.js': `\`${pem}\``,
+    })
+    await writeFile(join(path, 'b.txt'), Buffer.from(`\ufeff${pem}`, 'utf16le'))
+    await writeFile(join(path, 'c.der'), privateKey.export({ type: 'pkcs8', format: 'der' }))
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/a.pem holds.*\n.*b.txt holds.*\n.*c.der holds a private key\nEvery/)
   })
 
   it('includes node_modules on request', async () => {

@@ -4,6 +4,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/ledger'
+import { isNetworkFile } from '@heddle/chaincode-node'
 import { DataFolder } from '@heddle/sdk/host'
 import { PRIVATE_FOLDER } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
@@ -25,8 +26,8 @@ export interface ServerConnection {
 }
 
 /**
- * Creates a Fabric package from a Node.js, Go or Java project. The source goes under `src/`, without dotfiles, data folders and build output,
- * but `META-INF` goes to the top level, as Fabric requires. `files` in package.json narrows the selection. The same files produce the same bytes, and thus the same package ID,
+ * Creates a Fabric package from a Node.js, Go or Java project. The source goes under `src/`, without dotfiles, network files and data
+ * folders, but `META-INF` goes to the top level, as Fabric requires. The same files produce the same bytes, and thus the same package ID,
  * on every machine.
  *
  * @param vendor whether to include the installed production dependencies, so that the peer needs no registry
@@ -52,8 +53,8 @@ export async function packageFolder(
   const isExcluded = (segments: readonly string[]): boolean => {
     const [path, name] = [segments.join('/'), segments.at(-1)!]
     if (!isNeeded(path) || isPasswordFolder(join(root, path)) || isDataFolder(join(root, path))) return true
-    if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
-    return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
+    if (segments.includes('node_modules')) return !vendor || name.startsWith('.')
+    return type === 'java' ? (name.startsWith('.') && name !== '.mvn') || isJavaOutput(segments) : name.startsWith('.')
   }
   const files = (await filesBelow(root, [], isExcluded)).map((path) => {
     const own = slashed(relative(folder, path))
@@ -71,8 +72,8 @@ export async function packageFolder(
     const content = await readFile(path)
     // The keys in a dependency are its published test data.
     if (!name.includes(type === 'golang' ? '/vendor/' : '/node_modules/')) {
-      if (isPackage(content)) continue
-      const secret = secretIn(content)
+      if (isPackage(content) || isNetworkFile(path, content)) continue
+      const secret = secretIn(path, content)
       if (secret !== undefined) secrets.push(`${path} holds ${secret}`)
     }
     bytes += content.length

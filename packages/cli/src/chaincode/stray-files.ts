@@ -1,17 +1,14 @@
 // Recognizes, by their content, the files that other commands leave in a project and that do not belong in its package.
 import { constants, gunzipSync } from 'node:zlib'
-import { hasPrivateKey, isBackup } from '@heddle/sdk/host'
+import { isKeyFile } from '@heddle/chaincode-node'
+import { isBackup } from '@heddle/sdk/host'
 
 /** The start of a peer's file of private data. */
 const PRIVATE_DATA = 'HDLPRIVD\0'
-/** The start of a key in a Kubernetes Secret. */
-const ENCODED_KEY = btoa('-----BEGIN PRIVATE KEY-----')
 
-/** Says what kind of secret a file is, if any. Source code may quote a test key, so a plain key counts only at the start, or in JSON. */
-export function secretIn(content: Buffer): string | undefined {
-  const isJson = content.toString('latin1', 0, 1) === '{'
-  if (hasPrivateKey(content.toString('latin1', 0, isJson ? undefined : 64)) || content.includes(ENCODED_KEY))
-    return 'a private key'
+/** Says what kind of secret a file is, if any. */
+export function secretIn(path: string, content: Buffer): string | undefined {
+  if (isKeyFile(path, content)) return 'a private key'
   if (isBackup(startOf(content))) return "a node's backup"
   return content.includes(PRIVATE_DATA) ? "a peer's private data" : undefined
 }
