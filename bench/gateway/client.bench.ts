@@ -17,6 +17,7 @@ const USAGE = `usage: npm run bench -- client [OPTION...]
   --rounds N          report the median and the spread of N rounds (default: 1, or 3 with --against)
   --transactions N    measured transactions of each mode; the other phases scale with it (default: 20000)
   --keys N            divide the calls between N clients, each with its own key and gateway (default: 1)
+  --runtime NAME      instead of the modes, compare the default chaincode runtime with this one, such as worker
   --json              print one JSON object
 To drive a running network, such as one of Fabric, instead of starting one:
   --profile FILE      its connection profile
@@ -59,6 +60,7 @@ const { values: options } = parseArgs({
     rounds: { type: 'string' },
     transactions: { type: 'string' },
     keys: { type: 'string' },
+    runtime: { type: 'string' },
     profile: { type: 'string' },
     msp: { type: 'string' },
     channel: { type: 'string' },
@@ -69,7 +71,7 @@ const { values: options } = parseArgs({
   },
 })
 const check = optionChecks(USAGE, options.help)
-const { against, profile } = options
+const { against, profile, runtime } = options
 const rounds = check.count('rounds', options.rounds ?? (against === undefined ? 1 : 3))
 const transactions = check.count('transactions', options.transactions ?? 20_000)
 const keys = check.count('keys', options.keys ?? 1)
@@ -80,7 +82,7 @@ const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b
 
 await runBenchmark('client', (say) => {
   const standIns = ['throughput', 'cpu', 'cpu-client', 'p50-lone'].flatMap((metric) => [
-    [`${metric}-session`, `${metric}-unary`],
+    [`${metric}-session`, `${metric}-${runtime ?? 'unary'}`],
     [`${metric}-batched`, `${metric}-session`],
   ])
   return compare(
@@ -124,6 +126,12 @@ async function measureModes(checkout: string, say: Say): Promise<Figure[]> {
   const network = started.use(await startNetwork(checkout, false))
   const plan = await planFor(network)
   await instruct(addMode('session', network), { plan })
+  if (runtime !== undefined) {
+    say(`starting the network with the runtime ${runtime}`)
+    const other = started.use(await startNetwork(checkout, false, runtime))
+    await instruct(addMode(runtime, other), { plan: await planFor(other) })
+    return await measure(modes, IN_FLIGHT, say)
+  }
   const unary = addMode('unary', network)
   await instruct(unary, { plan: { ...plan, options: { ...plan.options, session: false } } }).catch((error: Error) => {
     if (checkout === THIS_CHECKOUT || !/\bsession\b/.test(error.message)) throw error
@@ -144,9 +152,17 @@ function otherClients(): string[] {
   return Array.from({ length: keys - 1 }, (_, i) => `client${i + 1}`)
 }
 
-function startNetwork(checkout: string, batched: boolean): Promise<NetworkOfProcesses> {
+function startNetwork(checkout: string, batched: boolean, chaincodeRuntime?: string): Promise<NetworkOfProcesses> {
+  const chaincode = chaincodeRuntime === undefined ? {} : { chaincodeRuntime }
   const clients = keys > 1 ? { clients: otherClients() } : {}
-  return NetworkOfProcesses.start({ processes: 'each', ordering: '@heddle/consensus-raft', checkout, batched, ...clients })
+  return NetworkOfProcesses.start({
+    processes: 'each',
+    ordering: '@heddle/consensus-raft',
+    checkout,
+    batched,
+    ...clients,
+    ...chaincode,
+  })
 }
 
 function planFor(network: NetworkOfProcesses): Promise<ClientPlan> {

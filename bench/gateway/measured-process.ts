@@ -1,4 +1,5 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { basename } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../packages/testkit/src/child.ts'
@@ -18,7 +19,7 @@ export interface CpuTime {
   readonly mainThread: number
 }
 
-/** A process of a benchmark, whose CPU time and memory are observed from outside. */
+/** A process of a benchmark, whose CPU time and memory are observed from outside. Both include its children, which run chaincode. */
 export class MeasuredProcess {
   readonly name: string
   readonly child: Child
@@ -64,8 +65,11 @@ export class MeasuredProcess {
 
   /** The resident memory in MiB, now and at its highest. */
   memory(): { readonly current: number; readonly peak: number } {
-    const status = HAS_PROC ? readFileSync(`/proc/${this.child.pid}/status`, 'utf8') : ''
-    const read = (field: string): number => Number(new RegExp(`^${field}:\\s*(\\d+) kB`, 'm').exec(status)?.[1]) / 1024
+    const statuses = HAS_PROC ? this.pids().map((pid) => procFile(`${pid}/status`)) : ['']
+    const inEach = (field: string) =>
+      statuses.map((status) => Number(new RegExp(`^${field}:\\s*(\\d+) kB`, 'm').exec(status)?.[1]))
+    // A child may just have ended.
+    const read = (field: string): number => inEach(field).reduce((sum, kilobytes) => sum + (kilobytes || 0)) / 1024
     return { current: read('VmRSS'), peak: read('VmHWM') }
   }
 
@@ -80,23 +84,36 @@ export class MeasuredProcess {
     await this.child.stop('SIGTERM', 10_000)
   }
 
+  private pids(): string[] {
+    const { pid } = this.child
+    return [String(pid), ...(procFile(`${pid}/task/${pid}/children`).match(/\d+/g) ?? [])]
+  }
+
   /** Microseconds of user and system time, which are the fields 14 and 15 in proc_pid_stat(5). */
   private coarseTime(): number {
-    const fields = readFileSync(`/proc/${this.child.pid}/stat`, 'utf8').split(') ').at(-1)!.split(' ')
-    return (Number(fields[11]) + Number(fields[12])) * TICK_US
+    const fields = this.pids().flatMap((pid) => procFile(`${pid}/stat`).split(') ').at(-1)!.split(' ').slice(11, 13))
+    return fields.reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_US
   }
 
   /** Microseconds on a CPU by thread ID. Unlike `stat`, `schedstat` is precise enough for an idle process. */
   private threadTimes(): Map<string, number> {
-    const tasks = `/proc/${this.child.pid}/task`
     const times = new Map<string, number>()
-    for (const id of readdirSync(tasks)) {
-      try {
-        times.set(id, Number.parseInt(readFileSync(`${tasks}/${id}/schedstat`, 'utf8'), 10) / 1000)
-      } catch {
-        // The thread has just exited.
-      }
+    for (const task of globSync(
+      this.pids().map((pid) => `${pid}/task/*`),
+      { cwd: '/proc' },
+    )) {
+      const nanoseconds = Number.parseInt(procFile(`${task}/schedstat`), 10)
+      if (!Number.isNaN(nanoseconds)) times.set(basename(task), nanoseconds / 1000)
     }
     return times
+  }
+}
+
+/** Returns an empty text for a thread or process that has just exited. */
+function procFile(path: string): string {
+  try {
+    return readFileSync(`/proc/${path}`, 'utf8')
+  } catch {
+    return ''
   }
 }

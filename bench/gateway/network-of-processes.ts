@@ -44,6 +44,8 @@ export interface ProcessLayout {
   readonly checkout?: string
   /** The source of the chaincode's module. Default: a store of keys and values. */
   readonly chaincode?: string
+  /** The runtime of the chaincode. Default: that of a network file. */
+  readonly chaincodeRuntime?: string
   /** Whether the channel has batched signatures. Default: false. */
   readonly batched?: boolean
   /** The names of the clients of Org1 besides `client`. Default: none. */
@@ -91,6 +93,7 @@ export class NetworkOfProcesses {
         ordering,
         dissemination: gossip ? '@heddle/gossip' : undefined,
         chaincodes: { kv: { module: './chaincode.mjs', endorsement: "AND('Org1MSP.peer','Org2MSP.peer')", version: '1' } },
+        chaincodeRuntime: layout.chaincodeRuntime,
         storage: { folder: './data' },
         orderers,
         nodes: Object.fromEntries(names.map((name, i) => [name, { ...addressOf(i), operations: metricsPorts[i] }])),
