@@ -1,4 +1,4 @@
-# Two organizations that run a chaincode package written for Fabric. Chaincode named in a config file runs in worker threads by default.
+# Two organizations that run a chaincode package written for Fabric. Chaincode named in a config file runs in confined processes by default.
 name: contract-api
 
 organizations:

@@ -16,7 +16,7 @@ const IMPLEMENTATIONS = {
   '@heddle/storage/level': '/level-state-db.js',
   '@heddle/identity-x509': '/x509-identity-provider.js',
   '@heddle/chaincode-node/inline': '/inline-runtime.js',
-  '@heddle/chaincode-node/worker': '/worker-runtime.js',
+  '@heddle/chaincode-node/process': '/process-isolate.js',
 }
 
 /** Runs a network in a child process, and returns the URLs of the modules that importing the SDK has loaded, and of all modules. */
@@ -41,7 +41,7 @@ it('loads the code that assembles nodes only when a network starts', async () =>
 
 describe.each([
   ['code', '@heddle/storage/memory', '@heddle/chaincode-node/inline'],
-  ['a file', '@heddle/storage/level', '@heddle/chaincode-node/worker'],
+  ['a file', '@heddle/storage/level', '@heddle/chaincode-node/process'],
 ])('a network from %s', (from, stateDb, chaincodeRuntime) => {
   const defaults = { ordering: '@heddle/consensus-solo', stateDb, identity: '@heddle/identity-x509', chaincodeRuntime }
 

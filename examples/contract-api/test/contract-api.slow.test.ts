@@ -12,8 +12,8 @@ beforeAll(async () => {
 afterAll(() => network?.stop())
 
 describe('an unmodified fabric-contract-api package named in a config file', () => {
-  it('runs in the worker runtime', () => {
-    expect(network.config.chaincodeRuntime.use).toBe('worker')
+  it('runs in a confined process', () => {
+    expect(network.config.chaincodeRuntime.use).toBe('process')
   })
 
   it('creates, transfers and lists assets, and returns their history', async () => {
@@ -52,7 +52,7 @@ describe('an unmodified fabric-contract-api package named in a config file', () 
   })
 })
 
-describe.each(['worker', 'inline'])('contracts in other forms (%s)', (chaincodeRuntime) => {
+describe.each(['process', 'worker', 'inline'])('contracts in other forms (%s)', (chaincodeRuntime) => {
   it('runs two named contracts from an ES module, and a class that is the default export', async () => {
     await using other = await createNetwork({
       organizations: ['Org1'],

@@ -38,7 +38,7 @@ Then reads the ledger back from disk and verifies it from the genesis block.
   --client               run only the client; the nodes of --config run as separate processes (heddle node start),
                          and heddle verify checks their ledgers
   --dissemination NAME   override the dissemination plugin: a package, a path, or the NAME of @heddle/NAME
-  --runtime NAME         override the chaincode runtime: inline, worker, sandbox, a package or a path
+  --runtime NAME         override the chaincode runtime: inline, worker, process, sandbox, a package or a path
   --json                 print only one JSON object at the end
   --help                 show this help
 

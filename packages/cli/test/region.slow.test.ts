@@ -9,7 +9,7 @@ const CHAINCODE = `export default {
   Invoke: async () => ({ status: 200, payload: Buffer.from([new Date(0), (1234.5).toLocaleString()].join(' ')) }),
 }`
 
-it.each(['worker', 'inline'])(
+it.each(['process', 'worker', 'inline'])(
   'modules (%s) and projects see UTC and en-US on a machine that has neither',
   async (chaincodeRuntime) => {
     await using folder = await DevFolder.make()

@@ -24,6 +24,14 @@ const functions = {
   stream: (path) => text(fs.createReadStream(path)),
   open: (path) => fs.openSync(path),
   list: (path) => fs.readdirSync(path).join(),
+  listAll: (path) => fs.readdirSync(path, { recursive: true }).join(),
+  // Asks the peer directly, with a path that nothing has normalized.
+  ask(path) {
+    const [request, length, reply] = [require('node:v8').serialize(['read', path]), Buffer.alloc(4), Buffer.alloc(65536)]
+    length.writeUInt32LE(request.length)
+    fs.writeSync(4, Buffer.concat([length, request]))
+    return reply.toString('latin1', 0, fs.readSync(4, reply))
+  },
   require: (path) => JSON.stringify(require(path)),
   import: async (path) => JSON.stringify(await import(path, { with: { type: 'json' } })),
   fromElsewhere: (path) => JSON.stringify(createRequire(path)('elsewhere/token.json')),
@@ -114,6 +122,7 @@ describe.each(['module', 'project'])('a %s in the project that holds its network
     for (const fn of ['read', 'readLater', 'stream']) expect(await call(fn, at('project/src/rates.csv'))).toBe('EUR,1')
     expect(await call('read', at('project/src/absent.csv'))).toBe('ENOENT')
     expect(await call('list', at('project/src'))).toContain('rates.csv')
+    expect(await call('listAll', at('project/src'))).toContain('alice/signcerts')
   })
 
   it('cannot read keys, wherever they are and however it names them', async () => {
@@ -123,9 +132,12 @@ describe.each(['module', 'project'])('a %s in the project that holds its network
       ...['project/src/renamed.txt', 'project/src/linked.js', 'project/wallet.json'].map(at),
       at(`project/node_modules/member/../${key.slice(root.length)}`),
       `/proc/${process.pid}/root${key}`,
+      at('project/absent/../src/linked.js'),
+      `${'/proc/self/root'.repeat(30)}${at('project/src/linked.js')}`,
     ]
     for (const path of paths)
-      for (const fn of ['read', 'readLater', 'stream', 'open']) expect(await call(fn, path), path).not.toMatch(/PRIVATE|^\d+$/)
+      for (const fn of ['read', 'readLater', 'stream', 'open', 'ask'])
+        expect(await call(fn, path), path).not.toMatch(/PRIVATE|^\d+$/)
     for (const path of [key, at('project/wallet.json')]) expect(await call('require', path)).toBe('ERR_ACCESS_DENIED')
     expect(await call('list', at('project/any name'))).toBe('ERR_ACCESS_DENIED')
   })

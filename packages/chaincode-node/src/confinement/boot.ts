@@ -5,7 +5,7 @@
 
 import fs from 'node:fs'
 import Module, { type LoadFnOutput } from 'node:module'
-import { dirname, extname, resolve } from 'node:path'
+import { dirname, extname, join, relative, resolve } from 'node:path'
 import { Readable } from 'node:stream'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { deserialize, serialize } from 'node:v8'
@@ -54,7 +54,7 @@ function loadModule(path: string, kind: 'import' | 'require'): LoadFnOutput {
   const isTypeScript = /^\.[cm]?ts$/.test(extension)
   let type = /^\.m[jt]s$/.test(extension) ? 'module' : /^\.c[jt]s$/.test(extension) ? 'commonjs' : file.type
   if (type !== 'module' && type !== 'commonjs') type = syntaxOf(isTypeScript ? Module.stripTypeScriptTypes(source) : source)
-  // Given the source of a CommonJS module, Node before 24.15 would run it with a `require` that lacks `cache` and `extensions`.
+  // With the format `commonjs`, older versions of Node would give the module a `require` that lacks `cache` and `extensions`.
   if (type === 'commonjs' && kind === 'import' && !isTypeScript) return { format: 'commonjs-sync', source }
   return { format: `${type}${isTypeScript ? '-typescript' : ''}`, source }
 }
@@ -104,7 +104,7 @@ function redirectModules(): void {
 
 type Options =
   | BufferEncoding
-  | { encoding?: BufferEncoding | null; withFileTypes?: boolean; throwIfNoEntry?: boolean }
+  | { encoding?: BufferEncoding | null; withFileTypes?: boolean; recursive?: boolean; throwIfNoEntry?: boolean }
   | undefined
 
 function readFile(path: string, options?: Options): Buffer | string {
@@ -115,8 +115,8 @@ function readFile(path: string, options?: Options): Buffer | string {
 }
 
 /** Stands in for both `Stats` and `Dirent`. The peer has resolved all links. */
-function described({ name, isFolder, size }: FileEntry): object {
-  return { name, size, isFile: () => !isFolder, isDirectory: () => isFolder, isSymbolicLink: () => false }
+function described({ isFolder, ...rest }: FileEntry): object {
+  return { ...rest, isFile: () => !isFolder, isDirectory: () => isFolder, isSymbolicLink: () => false }
 }
 
 function stat(path: string, options?: Options): object | undefined {
@@ -132,16 +132,24 @@ function exists(path: string): boolean {
   }
 }
 
+function list(parentPath: string, isRecursive: boolean): (FileEntry & { parentPath: string })[] {
+  const entries = ask<FileEntry[]>('list', parentPath).map((entry) => ({ ...entry, parentPath }))
+  const folders = isRecursive ? entries.filter(({ isFolder }) => isFolder) : []
+  return [...entries, ...folders.flatMap(({ name }) => list(join(parentPath, name), true))]
+}
+
 const READERS: Readonly<Record<string, (path: string, options?: Options) => unknown>> = {
   readFile,
   stat,
   lstat: stat,
   access: (path) => void ask('stat', path),
   realpath: (path) => ask('realpath', path),
-  readdir: (path, options) =>
-    ask<FileEntry[]>('list', path).map((entry) =>
-      typeof options === 'object' && options?.withFileTypes ? described(entry) : entry.name,
-    ),
+  readdir(path, options) {
+    const { recursive = false, withFileTypes = false } = typeof options === 'object' ? { ...options } : {}
+    return list(path, recursive).map((entry) =>
+      withFileTypes ? described(entry) : relative(path, join(entry.parentPath, entry.name)),
+    )
+  },
 }
 
 /** Replaces a function of `fs` for the paths that the process may not open. */

@@ -1,5 +1,5 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { basename, dirname, isAbsolute, join } from 'node:path'
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { fileURLToPath } from 'node:url'
@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads'
 import { threadOptions } from '../runtimes/worker/thread-options.ts'
 import type { FileEntry, FileReply, FileRequest, ModuleFile, ResolveRequest } from './file-requests.ts'
 import { encodeFrame, FrameDecoder } from './frames.ts'
-import { type ReadPolicy, realPathOf } from './read-policy.ts'
+import { OUTSIDE, type ReadPolicy, realPathOf } from './read-policy.ts'
 
 const MAX_REQUEST_BYTES = 64 * 1024
 /** The peer reads a file whole, on its own thread. */
@@ -70,14 +70,15 @@ export class FileServer {
 
   /** @throws Error ERR_ACCESS_DENIED, as Node's permission model does; ENOENT only where the process may look */
   private admit(given: string): { path: string; entry: FileEntry } {
-    if (!isAbsolute(given)) throw denied(given, 'its path is not absolute')
-    const path = realPathOf(given)
-    const stats = statSync(path, { throwIfNoEntry: false })
-    const isFolder = stats?.isDirectory() === true
-    const refusal = this.policy.refusalOfPath(path, isFolder)
-    if (refusal !== undefined && (stats !== undefined || !this.policy.isInPackage(path))) throw denied(given, refusal)
-    if (stats === undefined) throw Object.assign(new Error(`ENOENT: no such file or directory, '${given}'`), { code: 'ENOENT' })
-    if (!isFolder && !stats.isFile()) throw denied(given, 'it is not a regular file')
+    const path = existingRealPath(given)
+    if (path === undefined) {
+      if (!this.policy.isInPackage(realPathOf(given))) throw denied(given, OUTSIDE)
+      throw Object.assign(new Error(`ENOENT: no such file or directory, '${given}'`), { code: 'ENOENT' })
+    }
+    const stats = statSync(path)
+    const isFolder = stats.isDirectory()
+    const refusal = isFolder || stats.isFile() ? this.policy.refusalOfPath(path, isFolder) : 'it is not a regular file'
+    if (refusal !== undefined) throw denied(given, refusal)
     return { path, entry: { name: basename(given), isFolder, size: stats.size } }
   }
 
@@ -148,6 +149,15 @@ export class FileServer {
     clearTimeout(this.lingerTimer)
     void this.resolver?.terminate()
     this.resolver = undefined
+  }
+}
+
+/** Only the operating system's own answer is sure to have no link left in it. */
+function existingRealPath(path: string): string | undefined {
+  try {
+    return realpathSync.native(path)
+  } catch {
+    return undefined
   }
 }
 

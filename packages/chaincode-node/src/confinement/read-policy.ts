@@ -10,6 +10,9 @@ const CODE = /\.[cm]?[jt]s$/
 const CODE_DATA = /\.(json|map|wasm)$/
 const SECRET_NAME = /(\.(env|key)|_sk|^keystore|^ordering-options\.json)$/i
 
+/** The reason for most refusals. */
+export const OUTSIDE = 'it is outside the packages that the chaincode imports'
+
 /** Where a node keeps what its chaincode must not see. */
 export interface NodePaths {
   /** The network file, or the module that created the network. */
@@ -71,7 +74,7 @@ export class ReadPolicy {
     if (!isFolder && CODE.test(path)) return undefined
     const above = foldersAbove(join(path, 'self'))
     const root = above.find((folder) => this.packages.has(folder))
-    if (root === undefined) return 'it is outside the packages that the chaincode imports'
+    if (root === undefined) return OUTSIDE
     const inner = above.slice(0, above.indexOf(root))
     if (inner.some((each) => basename(each).startsWith('.') || SECRET_NAME.test(basename(each)))) return 'it may hold secrets'
     if (inner.some((each) => this.dataFolders.includes(each) || isPartOfDataFolder(each))) return 'it is in a data folder'

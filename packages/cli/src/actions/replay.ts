@@ -65,12 +65,14 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
   if (defined.includes(called) && !Object.hasOwn(chaincodes, called))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `name the code of chaincode ${printable(called)}, as in --chaincode .`)
   module.setSourceMapsSupport(true)
+  // A confined process has no inspector.
+  const isOutOfReach = options.inspect !== undefined && config?.chaincodeRuntime.use === 'process'
   // This network only hosts the runtimes. It is in memory, and no transaction reaches it.
   await using network = await createNetwork({
     base: config?.base ?? import.meta.url,
     organizations: ['Replay'],
     ordering: { use: solo },
-    ...(config && { chaincodeRuntime: config.chaincodeRuntime }),
+    ...(config && { chaincodeRuntime: isOutOfReach ? 'inline' : config.chaincodeRuntime }),
     processChaincode: config?.processChaincode ?? processes(),
     log: { level: 'silent' },
   })

@@ -42,7 +42,8 @@ type Packlist = (tree: object, options: object) => Promise<string[]>
 /** Returns what `npm pack` takes if package.json has these `files`. */
 async function npmFiles(folder: string, files: readonly string[] | undefined): Promise<string[]> {
   // Its type declarations would bring those of npm's whole installer.
-  const packlist = createRequire(import.meta.url)('npm-packlist') as Packlist
+  const require = createRequire(import.meta.url)
+  const packlist = require('npm-packlist') as Packlist
   // npm applies the ignore files of a workspace's root to its members.
   const prefix = foldersWith('package.json', dirname(folder)).find((each) => readManifest(each).workspaces !== undefined)
   const { bin, browser } = readManifest(folder)

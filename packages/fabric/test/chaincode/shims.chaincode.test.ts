@@ -97,7 +97,7 @@ describe.each(VERSIONS)('fabric-shim %s', (version) => {
     expect(expected.creator).toContainEqual(['mspid: string', `idBytes: ${version < '2.5' ? 'Buffer' : 'Uint8Array'}`])
   })
 
-  it.each(['inline', 'worker'])('behaves the same in the %s runtime', async (runtime) => {
+  it.each(['inline', 'worker', 'process'])('behaves the same in the %s runtime', async (runtime) => {
     expect(await probe({ module: join(project, 'index.js'), runtime })).toEqual(expected)
   })
 

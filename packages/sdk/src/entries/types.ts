@@ -11,7 +11,7 @@ export type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
 export type { Token } from '@heddle/api/internal/ports/tokens'
 export type { CommitEvent } from '@heddle/api/service'
 export type { ErrorData } from '@heddle/api/utilities'
-export type { ProcessRuntimeOptions } from '@heddle/chaincode-node/confined'
+export type { ProcessRuntimeOptions } from '@heddle/chaincode-node/process'
 export type {
   HistoryQueryIterator,
   KeyChange,

@@ -17,7 +17,7 @@ export function processes(deps: ProcessDeps): IsolateKind {
 
 /** The plugin that runs each chaincode module in a confined process, which can read neither the node's keys nor its environment. */
 const processRuntime: Plugin<'chaincodeRuntime', ProcessRuntimeOptions> = {
-  name: '@heddle/chaincode-node/confined',
+  name: '@heddle/chaincode-node/process',
   provides: 'chaincodeRuntime',
   api: PLUGIN_API,
   capabilities: { isolated: true, confined: true },

@@ -1,6 +1,6 @@
 import type { PluginKind } from '@heddle/api'
 import type { PluginReference } from '@heddle/api/utilities'
-import type { ProcessRuntimeOptions } from '@heddle/chaincode-node/confined'
+import type { ProcessRuntimeOptions } from '@heddle/chaincode-node/process'
 import type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
 import { type PluginCatalog, resolveFirst } from '@heddle/core/internal/compose/plugins/find-plugin'
 import { type LoadedPlugin, loadFromCatalog } from '@heddle/core/internal/compose/plugins/load-plugin'
@@ -17,7 +17,7 @@ const BUILTIN_PLUGINS: PluginCatalog['builtins'] = {
   x509: () => import('@heddle/identity-x509'),
   inline: () => import('@heddle/chaincode-node/inline'),
   worker: () => import('@heddle/chaincode-node/worker'),
-  process: () => import('@heddle/chaincode-node/confined'),
+  process: () => import('@heddle/chaincode-node/process'),
   deliver: () => import('@heddle/core/internal/node/peer/dissemination/plugin'),
 }
 
