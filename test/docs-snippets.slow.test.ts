@@ -31,8 +31,7 @@ const CONNECT = 'docs/guides/connect-an-application.md'
 const HTTP = 'docs/guides/serve-over-http.md'
 const BROWSER = 'docs/guides/sign-in-the-browser.md'
 const RECEIPTS = 'docs/guides/verify-a-receipt.md'
-const GO_AND_JAVA = 'docs/guides/run-go-and-java.md'
-const SANDBOX = 'docs/guides/run-untrusted-chaincode.md'
+const RUNTIMES = 'docs/guides/chaincode-runtimes.md'
 const FOUNDING = 'docs/reference/founding.md'
 const GATEWAY = 'docs/reference/gateway.md'
 const TESTKIT = 'packages/testkit/README.md'
@@ -74,8 +73,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [HTTP]: ['network.yaml', 'production.yaml', 'mount.ts'],
   [BROWSER]: ['page.ts', 'backend.ts'],
   [RECEIPTS]: ['receipt.ts'],
-  [GO_AND_JAVA]: ['network.yaml', 'separate-user.yaml'],
-  [SANDBOX]: ['sandboxed.ts', 'network.yaml'],
+  [RUNTIMES]: ['network.yaml', 'separate-user.yaml', 'sandboxed.ts', 'sandbox.yaml'],
   'docs/reference/client.md': ['nginx.conf', 'sign-offline.ts'],
   [FOUNDING]: ['found.ts'],
   [GATEWAY]: ['fast-signing.ts'],
@@ -175,9 +173,9 @@ describe('snippets', () => {
     [CONFIGURE, 'variables.yaml', 'main', ['Buyer']],
     [HTTP, 'network.yaml', 'main', ['Org1']],
     [HTTP, 'production.yaml', 'main', ['Org1']],
-    [GO_AND_JAVA, 'network.yaml', 'main', ['Org1', 'Org2']],
-    [GO_AND_JAVA, 'separate-user.yaml', 'main', ['Org1']],
-    [SANDBOX, 'network.yaml', 'main', ['Org1']],
+    [RUNTIMES, 'network.yaml', 'main', ['Org1', 'Org2']],
+    [RUNTIMES, 'separate-user.yaml', 'main', ['Org1']],
+    [RUNTIMES, 'sandbox.yaml', 'main', ['Org1']],
     [CONFIGURE, 'machines.yaml', 'main', ['Buyer', 'Seller']],
     [CONFIGURE, 'regions.yaml', 'europe', ['Bank']],
   ])('%s: %s is a valid configuration', async (page, name, channel, organizations) => {
