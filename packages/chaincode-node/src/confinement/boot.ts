@@ -1,4 +1,4 @@
-// The first module of a confined process, and the only file that the process may open, so it can import nothing but Node's own modules.
+// The first module of a confined process, which can open no file, so this imports nothing but Node's own modules.
 // It makes imports and reads ask the peer. None of this is a protection: code that undoes it is left with no files at all.
 //
 // Arguments: the URL of a module to import, and optionally a main program with its own arguments.
@@ -186,6 +186,7 @@ function redirectFiles(): void {
   )
 }
 
+delete process.env.HEDDLE_BOOT
 redirectModules()
 redirectFiles()
 // The permission model does not cover signals, and SIGUSR1 would open the peer's inspector.

@@ -1,6 +1,7 @@
+import { readFileSync } from 'node:fs'
+import Module from 'node:module'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { fileURLToPath } from 'node:url'
 import { FileServer } from './file-server.ts'
 import { type NodePaths, ReadPolicy, realPathOf } from './read-policy.ts'
 
@@ -23,8 +24,10 @@ export interface ConfinedProgram {
 
 /** How to start a confined process. */
 export interface Confinement {
-  /** The arguments for Node. The path and the arguments of a main program may follow them. */
+  /** The arguments for Node, whose standard input must be empty. The path and the arguments of a main program may follow them. */
   readonly args: readonly string[]
+  /** Variables that the process needs in its environment. */
+  readonly env: Readonly<Record<string, string>>
   /** Call this with the peer's end of a duplex socket that the process has as file descriptor 4. */
   serve(socket: Duplex): void
 }
@@ -34,20 +37,29 @@ export interface Confinement {
  * modules and their files from the peer, which decides by their real paths.
  */
 export function confine({ launcher, module, tools = [], project, ownsProject }: ConfinedProgram, node: NodePaths): Confinement {
-  const boot = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? './boot.ts' : './boot.js', import.meta.url))
   const policy = new ReadPolicy(node)
   policy.addPackage(realPathOf(module), project && realPathOf(project))
   for (const tool of tools) policy.addPackage(realPathOf(tool))
-  const readable = [boot, ...(ownsProject && project !== undefined ? [join(realPathOf(project), '*')] : [])]
   return {
     args: [
       '--permission',
-      ...readable.map((path) => `--allow-fs-read=${path}`),
+      ...(ownsProject && project !== undefined ? [`--allow-fs-read=${join(realPathOf(project), '*')}`] : []),
       // SQLite opens files without asking the permission model.
       '--no-experimental-sqlite',
       '--disable-warning=ExperimentalWarning',
-      ...[boot, launcher.href],
+      // The main program is the empty standard input.
+      ...['--input-type=module', '--import=data:text/javascript,await import(process.env.HEDDLE_BOOT)', '-', launcher.href],
     ],
+    env: { HEDDLE_BOOT: bootUrl() },
     serve: (socket) => void new FileServer(policy).serve(socket.on('error', () => {})),
   }
+}
+
+/** Returns the code of the first module as a URL. The process can open no file, and under Yarn's Plug'n'Play this one is in an archive. */
+function bootUrl(): string {
+  const isSource = import.meta.url.endsWith('.ts')
+  const text = readFileSync(new URL(isSource ? './boot.ts' : './boot.js', import.meta.url), 'utf8')
+  const code = (isSource ? Module.stripTypeScriptTypes(text) : text).replace(/^\/\/# sourceMappingURL=.*/m, '')
+  // Stack traces then show its frames as those of Node, and not as the chaincode's.
+  return `data:text/javascript;base64,${Buffer.from(`${code}\n//# sourceURL=node:heddle/boot`).toString('base64')}`
 }

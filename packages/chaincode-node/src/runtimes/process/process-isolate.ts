@@ -41,7 +41,7 @@ export class ProcessIsolate implements Isolate {
         ...[`--max-old-space-size=${memoryLimit}`, '--max-semi-space-size=8', ...confinement.args],
       ],
       cwd: process.cwd(),
-      env: { ...REGION, ...env, [SETUP_VARIABLE]: JSON.stringify(setup) },
+      env: { ...REGION, ...env, ...confinement.env, [SETUP_VARIABLE]: JSON.stringify(setup) },
       user: undefined,
       sockets: 3,
       onLine: events.line,

@@ -71,7 +71,12 @@ export const nodeBuilder: Builder = {
     // Native addons are built by install scripts, for which the operator has already opted in. Their usual loader,
     // node-gyp-build, looks for Alpine's release file to choose a C library.
     const addons = options.installScripts && options.unconfined ? ['--allow-addons', '--allow-fs-read=/etc/alpine-release'] : []
-    return { ...launch, args: [...flags, ...addons, ...confinement.args, ...main], confinement }
+    return {
+      ...launch,
+      args: [...flags, ...addons, ...confinement.args, ...main],
+      env: { ...launch.env, ...confinement.env },
+      confinement,
+    }
   },
 }
 
