@@ -10,7 +10,7 @@ import { Readable } from 'node:stream'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { deserialize, serialize } from 'node:v8'
 import { compileFunction } from 'node:vm'
-import type { FileEntry, FileReply, FileRequest, ModuleFile } from './file-requests.ts'
+import type { FileEntry, FileReply, FileRequest, ModuleFile, Resolution } from './file-requests.ts'
 
 const PEER_FD = 4
 
@@ -36,17 +36,24 @@ function ask<T>(...request: FileRequest): T {
 
 /** By kind, folder of the importer and specifier. */
 const resolved = new Map<string, string>()
+/** By path, the modules that came with their URLs and are not loaded yet. */
+const received = new Map<string, ModuleFile>()
 
 function resolveModule(kind: 'import' | 'require', specifier: string, parent = pathToFileURL('./').href): string {
   const key = `${kind} ${dirname(`${parent}-`)} ${specifier}`
-  if (!resolved.has(key)) resolved.set(key, ask(kind, specifier, parent))
+  if (!resolved.has(key)) {
+    const { url, file } = ask<Resolution>(kind, specifier, parent)
+    resolved.set(key, url)
+    if (file !== undefined) received.set(fileURLToPath(url), file)
+  }
   return resolved.get(key)!
 }
 
 const kindOf = (conditions: Iterable<string>) => ([...conditions].includes('require') ? 'require' : 'import')
 
 function loadModule(path: string, kind: 'import' | 'require'): LoadFnOutput {
-  const file = ask<ModuleFile>('module', path)
+  const file = received.get(path) ?? ask<ModuleFile>('module', path)
+  received.delete(path)
   const source = withSourceMap(new TextDecoder().decode(file.source), path)
   const extension = extname(path)
   if (extension === '.json') return { format: 'json', source }
@@ -82,24 +89,43 @@ function withSourceMap(source: string, path: string): string {
   })
 }
 
+const canOpen = (path: string): boolean => process.permission.has('fs.read', path)
+
+/** Lets Node try a search from within an installed package, which is quicker. What lies outside it, Node cannot find. */
+function searchHere<T>(parent: string | null | undefined, search: () => T): T | undefined {
+  try {
+    return parent && canOpen(parent.startsWith('file:') ? fileURLToPath(parent) : parent) ? search() : undefined
+  } catch {
+    return undefined
+  }
+}
+
 function redirectModules(): void {
   Module.registerHooks({
     resolve(specifier, context, next) {
       const kind = kindOf(context.conditions)
       if (kind === 'require' || Module.isBuiltin(specifier) || specifier.startsWith('data:')) return next(specifier, context)
-      return { url: resolveModule(kind, specifier, context.parentURL), shortCircuit: true }
+      const found = searchHere(context.parentURL, () => next(specifier, context))
+      return found ?? { url: resolveModule(kind, specifier, context.parentURL), shortCircuit: true }
     },
     load(url, context, next) {
-      if (!url.startsWith('file:')) return next(url, context)
+      if (!url.startsWith('file:') || canOpen(fileURLToPath(url))) return next(url, context)
       return { ...loadModule(fileURLToPath(url), kindOf(context.conditions)), shortCircuit: true }
     },
   })
   // `require` ends up here, and so does `require.resolve`, which calls no hooks in older versions of Node.
-  Reflect.set(Module, '_resolveFilename', (specifier: string, parent?: Module, _?: boolean, options?: { paths?: string[] }) => {
-    if (Module.isBuiltin(specifier)) return specifier
-    const from = options?.paths?.[0] === undefined ? parent?.filename : resolve(options.paths[0], 'index.js')
-    return fileURLToPath(resolveModule('require', specifier, from ? pathToFileURL(from).href : undefined))
-  })
+  const original = Reflect.get(Module, '_resolveFilename')
+  Reflect.set(
+    Module,
+    '_resolveFilename',
+    (specifier: string, parent?: Module, isMain?: boolean, options?: { paths?: string[] }) => {
+      if (Module.isBuiltin(specifier)) return specifier
+      const found = searchHere<string>(parent?.filename, () => original.call(Module, specifier, parent, isMain, options))
+      if (found !== undefined) return found
+      const from = options?.paths?.[0] === undefined ? parent?.filename : resolve(options.paths[0], 'index.js')
+      return fileURLToPath(resolveModule('require', specifier, from ? pathToFileURL(from).href : undefined))
+    },
+  )
 }
 
 type Options =
@@ -157,7 +183,7 @@ function redirect(owner: object, name: string, replacement: (path: string, ...re
   const original = Reflect.get(owner, name) as (...args: unknown[]) => unknown
   const redirected = (target: unknown, ...rest: never[]): unknown => {
     const path = target instanceof URL ? fileURLToPath(target) : target
-    if (typeof path !== 'string' || process.permission.has('fs.read', resolve(path))) return original(target, ...rest)
+    if (typeof path !== 'string' || canOpen(resolve(path))) return original(target, ...rest)
     return replacement(resolve(path), ...rest)
   }
   Reflect.set(owner, name, Object.assign(redirected, 'native' in original ? { native: redirected } : {}))

@@ -9,6 +9,13 @@ export type FileReply =
   | { readonly value: unknown; readonly error?: undefined }
   | { readonly error: { readonly code: string | undefined; readonly message: string } }
 
+/** The reply to `import` and `require`. */
+export interface Resolution {
+  readonly url: string
+  /** Undefined if the process has had it, or may not have it. */
+  readonly file: ModuleFile | undefined
+}
+
 /** The reply to `module`. */
 export interface ModuleFile {
   readonly source: Uint8Array

@@ -2,10 +2,10 @@ import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'n
 import { basename, dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { clearTimeout, setTimeout } from 'node:timers'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { threadOptions } from '../runtimes/worker/thread-options.ts'
-import type { FileEntry, FileReply, FileRequest, ModuleFile, ResolveRequest } from './file-requests.ts'
+import type { FileEntry, FileReply, FileRequest, ModuleFile, Resolution, ResolveRequest } from './file-requests.ts'
 import { encodeFrame, FrameDecoder } from './frames.ts'
 import { OUTSIDE, type ReadPolicy, realPathOf } from './read-policy.ts'
 
@@ -52,11 +52,9 @@ export class FileServer {
   private async answer(request: FileRequest): Promise<unknown> {
     if (!request.every((part) => typeof part === 'string')) throw new TypeError('a request must consist of strings')
     if (request[0] === 'import' || request[0] === 'require') return this.resolve(request)
+    if (request[0] === 'module') return this.module(request[1])
     const { path, entry } = this.admit(request[1])
     switch (request[0]) {
-      case 'module':
-        this.modules.add(path)
-        return { source: this.read(path, entry), type: this.typeOf(dirname(path)) } satisfies ModuleFile
       case 'read':
         return this.read(path, entry)
       case 'list':
@@ -90,6 +88,12 @@ export class FileServer {
     }
   }
 
+  private module(given: string): ModuleFile {
+    const { path, entry } = this.admit(given)
+    this.modules.add(path)
+    return { source: this.read(path, entry), type: this.typeOf(dirname(path)) }
+  }
+
   private read(path: string, { size }: FileEntry): Uint8Array {
     if (size > MAX_FILE_BYTES) throw denied(path, `it exceeds ${MAX_FILE_BYTES / 2 ** 20} MiB`)
     const content = readFileSync(path)
@@ -109,7 +113,19 @@ export class FileServer {
     return this.types.get(folder)
   }
 
-  private async resolve(request: ResolveRequest): Promise<string> {
+  /** A large library has a thousand modules, and each request costs the process a wait for the peer, so a new module comes along. */
+  private async resolve(request: ResolveRequest): Promise<Resolution> {
+    const url = siblingOf(request) ?? (await this.search(request))
+    try {
+      const path = fileURLToPath(url)
+      return { url, file: this.modules.has(path) ? undefined : this.module(path) }
+    } catch {
+      // The process gets the error if it loads the module.
+      return { url, file: undefined }
+    }
+  }
+
+  private async search(request: ResolveRequest): Promise<string> {
     const [, specifier, parent] = request
     const reply = await this.askResolver(request)
     if (reply.error !== undefined) throw reply.error
@@ -150,6 +166,16 @@ export class FileServer {
     void this.resolver?.terminate()
     this.resolver = undefined
   }
+}
+
+/** Resolves most imports without the resolver's thread: those that name a file by a plain relative path. */
+function siblingOf([kind, specifier, parent]: ResolveRequest): string | undefined {
+  if (!/^\.\.?\/[\w./-]*\w$/.test(specifier) || !parent.startsWith('file:')) return undefined
+  const path = fileURLToPath(new URL(specifier, parent))
+  const file = (kind === 'require' ? [path, `${path}.js`] : [path]).find((each) =>
+    statSync(each, { throwIfNoEntry: false })?.isFile(),
+  )
+  return file && pathToFileURL(realpathSync.native(file)).href
 }
 
 /** Only the operating system's own answer is sure to have no link left in it. */

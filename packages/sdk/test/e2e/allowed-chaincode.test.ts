@@ -1,3 +1,4 @@
+import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { InstallChaincodeArgs } from '@heddle/api/model'
 import { silentLogger } from '@heddle/api/utilities'
@@ -20,6 +21,14 @@ describe('a peer with allowedChaincode', () => {
     await expect(createNetwork({ organizations: ['Org1'], allowedChaincode, chaincodes })).rejects.toThrow(
       "chaincode plain would run in the peer's own process, but peer0.org1 is restricted by allowedChaincode: [sandbox, external]",
     )
+  })
+
+  it('counts a confined module as a process, and one in a worker as a module', async () => {
+    const chaincodes = { notes: { module: fileURLToPath(new URL('../../../../docker/kv.mjs', import.meta.url)) } }
+    const start = (chaincodeRuntime: string) =>
+      createNetwork({ organizations: ['Org1'], allowedChaincode: ['process'], chaincodeRuntime, chaincodes })
+    await (await start('process')).stop()
+    await expect(start('worker')).rejects.toThrow("would run in the peer's own process")
   })
 
   it('refuses a package that would run in a child process, even if unconfined code is allowed', async () => {
