@@ -212,7 +212,10 @@ describe('a chaincode package', () => {
     })
     await writeFile(join(path, 'b.txt'), Buffer.from(`\ufeff${pem}`, 'utf16le'))
     await writeFile(join(path, 'c.der'), privateKey.export({ type: 'pkcs8', format: 'der' }))
-    await expect(packageFolder(path, 'l')).rejects.toThrow(/a.pem holds.*\n.*b.txt holds.*\n.*c.der holds a private key\nEvery/)
+    await writeFile(join(path, 'b.json'), JSON.stringify(privateKey.export({ format: 'jwk' })))
+    await expect(packageFolder(path, 'l')).rejects.toThrow(
+      /a.pem holds.*\n.*b.json holds.*\n.*b.txt holds.*\n.*c.der holds a private key\nEvery/,
+    )
   })
 
   it('includes node_modules on request', async () => {

@@ -3,7 +3,7 @@ import { cpSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFil
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createNetworkFromFile, type Network } from '@heddle/sdk'
+import { createNetwork, createNetworkFromFile, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 const MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url))
@@ -103,6 +103,27 @@ afterAll(async () => {
   vi.unstubAllEnvs()
   await network?.stop()
   rmSync(root, { recursive: true })
+})
+
+it.each([
+  [
+    "import token from '../elsewhere/token.json' with { type: 'json' }",
+    /may not read \S+token.json: it is outside.*'runtime: worker'/,
+  ],
+  ["process.getBuiltinModule('node:child_process').execSync('true')", /restricted.*'runtime: worker'/s],
+])('names the setting that would let a module load: %s', async (code, message) => {
+  writeFileSync(at('project/refused.js'), code)
+  const chaincodes = { refused: { module: at('project/refused.js') } }
+  await expect(createNetwork({ organizations: ['Org1'], chaincodeRuntime: 'process', chaincodes })).rejects.toThrow(message)
+})
+
+it('gives a module the variables that the operator lists', async () => {
+  const chaincodeRuntime = { use: 'process', options: { env: { MODE: 'strict' } } }
+  const chaincodes = { listed: { module: at('project/src/contract.js') } }
+  await using own = await createNetwork({ organizations: ['Org1'], chaincodeRuntime, chaincodes })
+  expect(Buffer.from(await own.gateway('Org1').contract('listed').evaluate('environment')).toString()).toContain(
+    '"MODE":"strict"',
+  )
 })
 
 describe.each(['module', 'project'])('a %s in the project that holds its network', (name) => {

@@ -5,6 +5,7 @@ import { clearTimeout, setTimeout } from 'node:timers'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { threadOptions } from '../runtimes/worker/thread-options.ts'
+import { TO_UNCONFINE } from '../shim/unconfine.ts'
 import type { FileEntry, FileReply, FileRequest, ModuleFile, Resolution, ResolveRequest } from './file-requests.ts'
 import { encodeFrame, FrameDecoder } from './frames.ts'
 import { OUTSIDE, type ReadPolicy, realPathOf } from './read-policy.ts'
@@ -197,7 +198,9 @@ function typeIn(manifest: string): unknown {
 }
 
 function denied(path: string, reason: string): Error {
-  return Object.assign(new Error(`confined chaincode may not read ${path}: ${reason}`), { code: 'ERR_ACCESS_DENIED' })
+  return Object.assign(new Error(`confined chaincode may not read ${path}: ${reason}. ${TO_UNCONFINE}`), {
+    code: 'ERR_ACCESS_DENIED',
+  })
 }
 
 function toReply(error: unknown): FileReply {

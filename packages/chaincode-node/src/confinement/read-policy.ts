@@ -8,7 +8,7 @@ import { isKeyFile, isNetworkFile } from './secret-files.ts'
 const CODE = /\.[cm]?[jt]s$/
 /** Packages import these, or load them with their code. */
 const CODE_DATA = /\.(json|map|wasm)$/
-const SECRET_NAME = /(\.(env|key)|_sk|^keystore|^ordering-options\.json)$/i
+const SECRET_NAME = /(\.(env|key)|_sk|^keystore|^secrets(\.\w+)?|^ordering-options\.json)$/i
 
 /** The reason for most refusals. */
 export const OUTSIDE = 'it is outside the packages that the chaincode imports'

@@ -20,6 +20,7 @@ const NETWORK_KEYS = [
 ]
 /** The start of a key in a Kubernetes Secret. */
 const ENCODED_KEY = btoa('-----BEGIN PRIVATE KEY-----')
+const JWK_FIELDS = [/"kty"\s*:\s*"/, /"d"\s*:\s*"[\w-]{40}/]
 /** Source code and its documents may quote a key, or the line with which one begins. */
 const SOURCE = /\.([cm]?[jt]sx?|map|md|go|java|kt)$/
 
@@ -41,11 +42,16 @@ function topLevelKeys(text: string): string[] {
   }
 }
 
-/** Whether a file has a private key: as PEM, also within JSON, YAML or a bundle of certificates, as DER, or in a PKCS #12 store. */
+/** Whether a file has a private key: as PEM, also within JSON, YAML or a bundle of certificates, as a JWK, as DER, or in a PKCS #12 store. */
 export function isKeyFile(path: string, content: Buffer): boolean {
   if (/\.(p12|pfx)$/i.test(path) || content.includes(ENCODED_KEY)) return true
   if (SOURCE.test(path)) return /^\s*-----BEGIN/.test(asciiOf(content.subarray(0, 64))) && hasPrivateKey(asciiOf(content))
-  return hasPrivateKey(asciiOf(content)) || (content[0] === 0x30 && content.length < 16_384 && isDerKey(content))
+  const text = asciiOf(content)
+  return (
+    hasPrivateKey(text) ||
+    JWK_FIELDS.every((field) => field.test(text)) ||
+    (content[0] === 0x30 && content.length < 16_384 && isDerKey(content))
+  )
 }
 
 function isDerKey(key: Buffer): boolean {

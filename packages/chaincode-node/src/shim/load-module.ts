@@ -6,6 +6,7 @@ import { fatalListeners, removeListeners, removeLoggers, startedChaincode } from
 import type { ShimChaincode } from '../fabric/shim-chaincode.ts'
 import { findShim, setDefaultLogLevel } from '../fabric/shim-package.ts'
 import { asChaincode, instanceOf, type LoadedChaincode } from './chaincode.ts'
+import { TO_UNCONFINE } from './unconfine.ts'
 
 /** Serializes loading, because the decorators of contract modules write to shared global metadata. */
 const loadMutex = new Mutex()
@@ -59,6 +60,13 @@ function typeScriptHint(file: string, cause: unknown): string {
   return '; Node runs TypeScript by stripping types, so code with decorators, enums or the like must be compiled: compile it and name the JavaScript file'
 }
 
+/** Returns a hint for what Node's permission model has refused, such as a native addon. */
+function confinementHint(cause: unknown): string {
+  const { code, message } = (cause ?? {}) as NodeJS.ErrnoException
+  const isRefused = code === 'ERR_ACCESS_DENIED' || code === 'ERR_DLOPEN_DISABLED'
+  return isRefused && !String(message).includes(TO_UNCONFINE) ? `. ${TO_UNCONFINE}` : ''
+}
+
 async function exported(name: string, source: ChaincodeSource & { kind: 'module' }): Promise<unknown> {
   let loaded: Record<string, unknown>
   try {
@@ -70,7 +78,7 @@ async function exported(name: string, source: ChaincodeSource & { kind: 'module'
     if (started !== undefined) return started
     // Add the location, because V8's message does not include it.
     const location = source.url.startsWith('file:') ? fileURLToPath(source.url) : source.url
-    const message = `the module of chaincode ${name}, ${location}, could not be loaded: ${(cause as Error)?.message}${errorLocation(cause)}${typeScriptHint(location, cause)}`
+    const message = `the module of chaincode ${name}, ${location}, could not be loaded: ${(cause as Error)?.message}${errorLocation(cause)}${typeScriptHint(location, cause)}${confinementHint(cause)}`
     throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name, url: source.url }, { cause })
   }
   const wanted = source.export ?? 'default'

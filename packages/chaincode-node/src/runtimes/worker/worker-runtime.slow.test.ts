@@ -185,10 +185,10 @@ describe.each(KINDS)('chaincode in a $name', (kind) => {
 })
 
 describe('an idle worker', () => {
-  it('keeps the process alive only until its output is printed', async () => {
+  it.each(KINDS)('keeps the program alive only until the output of its $name is printed', async ({ name }) => {
     const program = fileURLToPath(new URL('../../../test/support/chaincode/worker/left-running.fixture.ts', import.meta.url))
     // The timeout only guards against a process that never exits.
-    const { stderr } = await promisify(execFile)(process.execPath, [...USE_BUILD, program], { timeout: 60_000 })
+    const { stderr } = await promisify(execFile)(process.execPath, [...USE_BUILD, program, name], { timeout: 60_000 })
     expect(stderr).toBe('[cc Org1MSP] line 1\n[cc Org1MSP] line 2\n[cc Org1MSP] line 3\n')
   })
 
