@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import Module from 'node:module'
 import { join } from 'node:path'
+import process from 'node:process'
 import type { Duplex } from 'node:stream'
 import { FileServer } from './file-server.ts'
 import { type NodePaths, ReadPolicy, realPathOf } from './read-policy.ts'
@@ -44,6 +45,8 @@ export function confine({ launcher, module, tools = [], project, ownsProject }: 
     args: [
       '--permission',
       ...(ownsProject && project !== undefined ? [`--allow-fs-read=${join(realPathOf(project), '*')}`] : []),
+      // From version 25 on, Node would also refuse the socket to the peer.
+      ...(process.allowedNodeEnvironmentFlags.has('--allow-net') ? ['--allow-net'] : []),
       // SQLite opens files without asking the permission model.
       '--no-experimental-sqlite',
       '--disable-warning=ExperimentalWarning',
