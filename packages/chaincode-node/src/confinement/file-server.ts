@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
+import { decodeText } from '@heddle/api/utilities'
 import { threadOptions } from '../runtimes/worker/thread-options.ts'
 import { TO_UNCONFINE } from '../shim/unconfine.ts'
 import type { FileEntry, FileReply, FileRequest, ModuleFile, Resolution, ResolveRequest } from './file-requests.ts'
@@ -190,8 +191,7 @@ function existingRealPath(path: string): string | undefined {
 
 function typeIn(manifest: string): unknown {
   try {
-    // `trim` removes a byte order mark.
-    return JSON.parse(readFileSync(manifest, 'utf8').trim())?.type
+    return JSON.parse(decodeText(readFileSync(manifest)))?.type
   } catch {
     throw new Error(`${manifest} is not JSON`)
   }

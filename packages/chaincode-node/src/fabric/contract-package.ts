@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { decodeText } from '@heddle/api/utilities'
 
 /** The metadata of a contract package. */
 export interface ContractPackage {
@@ -28,7 +29,7 @@ export async function readContractPackage(module: string, requireOfShim: NodeJS.
   let folder = dirname(fileURLToPath(module))
   for (;;) {
     const file = join(folder, 'package.json')
-    const { main, name, version } = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as Record<string, string>) : {}
+    const { main, name, version } = existsSync(file) ? (JSON.parse(decodeText(readFileSync(file))) as Record<string, string>) : {}
     if (main !== undefined) {
       const { getMetadata } = requireOfShim('./lib/contract-spi/bootstrap.js') as Bootstrap
       return { metadata: await getMetadata(folder), title: name, version }

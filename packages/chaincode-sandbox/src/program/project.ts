@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, sep } from 'node:path'
+import { decodeText } from '@heddle/api/utilities'
 import { MAX_PROGRAM_BYTES } from '../limits.ts'
 
 /** The built code of `@heddle/contract` beside this package, which is outside `node_modules` in a clone of Heddle. */
@@ -52,7 +53,7 @@ export class Project {
     if (!this.texts.has(real)) {
       this.bytes += stats.size
       if (this.bytes > MAX_PROGRAM_BYTES) throw new Error(`its modules exceed ${MAX_PROGRAM_BYTES / 2 ** 20} MiB; import less`)
-      this.texts.set(real, readFileSync(real, 'utf8').replace(/^\ufeff/, ''))
+      this.texts.set(real, decodeText(readFileSync(real), { fatal: false }))
     }
     return this.texts.get(real)
   }

@@ -1,4 +1,3 @@
-import process from 'node:process'
 import { setImmediate, setTimeout } from 'node:timers'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
