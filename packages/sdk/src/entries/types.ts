@@ -11,7 +11,6 @@ export type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
 export type { Token } from '@heddle/api/internal/ports/tokens'
 export type { CommitEvent } from '@heddle/api/service'
 export type { ErrorData } from '@heddle/api/utilities'
-export type { ProcessRuntimeOptions } from '@heddle/chaincode-node/process'
 export type {
   HistoryQueryIterator,
   KeyChange,
@@ -21,6 +20,7 @@ export type {
   QueryPromise,
   StateQueryIterator,
 } from '@heddle/chaincode-node/internal/shim/query-iterator'
+export type { ProcessRuntimeOptions } from '@heddle/chaincode-node/process'
 export type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
 export type { ChaincodeWrite } from '@heddle/client/internal/gateway/block-writes'
 export type {
