@@ -41,7 +41,7 @@ beforeAll(async () => {
   folder = await DevFolder.make()
   const network = join(folder.path, 'network')
   // Org9 stands for what an earlier run has left.
-  await claimFolder(network, false)
+  await claimFolder(network, { keep: false, reset: false })
   for (const path of ['nodes/mine', 'organizations/peerOrganizations/org9.example.com'])
     await mkdir(join(network, path), { recursive: true })
   await writeFile(join(network, 'organizations', 'mine.txt'), 'kept')
