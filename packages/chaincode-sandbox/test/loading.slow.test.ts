@@ -1,3 +1,4 @@
+import { generateKeyPairSync } from 'node:crypto'
 import { existsSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { transformSync } from 'esbuild'
@@ -30,6 +31,17 @@ describe('a project', () => {
       'node_modules/times/index.js': 'module.exports = (a, b) => a * b',
     })
     expect((await invoke(chaincode, ['price'])).text).toBe('[42,"EUR","optional"]')
+  })
+
+  it.each([
+    [
+      'data/organizations/ca/authority.json',
+      { key: generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }) },
+    ],
+    ['network.json', { organizations: ['Org1'] }],
+  ])('cannot import %s', async (path, content) => {
+    const main = `import secret from './${path}' with { type: 'json' }\nexport default () => secret`
+    expect(await refusal({ 'main.mjs': main, [path]: JSON.stringify(content) })).toContain(`may not import ${path}`)
   })
 
   it("gets stack traces in its author's lines", async () => {

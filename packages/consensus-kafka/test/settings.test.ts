@@ -14,7 +14,7 @@ const folder = mkdtempSync(join(tmpdir(), 'heddle-settings-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 const base = pathToFileURL(`${folder}/`).href
 
-const settings = (options: KafkaOptions) => settingsOf({ brokers: ['broker:9092'], ...options }, 'orderer0', base)
+const settings = (options: KafkaOptions) => settingsOf({ brokers: ['localhost:9092'], ...options }, 'orderer0', base)
 const errorOf = (options: KafkaOptions): string => {
   try {
     settings(options)

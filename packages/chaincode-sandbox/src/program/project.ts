@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { decodeText } from '@heddle/api/utilities'
+import { isKeyFile, isNetworkFile } from '@heddle/chaincode-node'
 import { MAX_PROGRAM_BYTES } from '../limits.ts'
 
 /** The built code of `@heddle/contract` beside this package, which is outside `node_modules` in a clone of Heddle. */
@@ -53,7 +54,11 @@ export class Project {
     if (!this.texts.has(real)) {
       this.bytes += stats.size
       if (this.bytes > MAX_PROGRAM_BYTES) throw new Error(`its modules exceed ${MAX_PROGRAM_BYTES / 2 ** 20} MiB; import less`)
-      this.texts.set(real, decodeText(readFileSync(real), { fatal: false }))
+      const content = readFileSync(real)
+      // A project may hold its network, whose CAs keep their keys in JSON files.
+      if (isKeyFile(real, content) || isNetworkFile(real, content))
+        throw new Error(`it may not import ${this.idOf(real)}, which holds a private key or configures a network`)
+      this.texts.set(real, decodeText(content, { fatal: false }))
     }
     return this.texts.get(real)
   }

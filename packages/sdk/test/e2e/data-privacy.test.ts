@@ -24,7 +24,7 @@ function worldReadable(folder: string): string[] {
     const path = join(folder, name)
     const status = statSync(path)
     if (status.isDirectory()) return status.mode & 0o001 ? worldReadable(path) : []
-    return status.mode & 0o004 ? [path] : []
+    return status.mode & 0o004 && name !== '.gitignore' ? [path] : []
   })
 }
 
