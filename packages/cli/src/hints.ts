@@ -6,7 +6,8 @@ const UNKNOWN_CAPABILITY =
 const BY_CODE: Readonly<Record<string, string>> = {
   COMMAND_NO_CHAINCODE: 'specify the folder of a Node.js, Go or Java chaincode project, such as `heddle dev path/to/chaincode`',
   COMMAND_PORT_TAKEN: 'stop the other program or change the addresses; `heddle dev --any-ports` picks free ports',
-  CA_UNKNOWN_CERTIFICATE: 'if the CA was restored from an older backup, pass the certificate itself: `heddle ca revoke bob.pem`',
+  CA_UNKNOWN_CERTIFICATE:
+    'for a member of another organization, pass --organization. If the CA was restored from an older backup, pass the certificate itself: `heddle ca revoke bob.pem`',
   SERVICE_LISTEN_FAILED: 'stop the other program, or change the address in the configuration',
   COMMAND_NO_SERVICE: "add addresses under 'services' in network.yaml and start the network with `heddle up`",
   COMMAND_NO_IDENTITY: 'enroll the user with `heddle ca enroll` or choose another with --as; `heddle ca list` lists the users',

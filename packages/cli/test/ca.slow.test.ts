@@ -90,7 +90,10 @@ describe('the CA in a data folder', () => {
       certificate: string
     }
     await ca('revoke', 'frank')
-    const { msp, certificate } = json(await ca('renew', 'frank', '--json')) as typeof before
+    expect((await ca('list')).stdout).toMatch(/^frank .* revoked$/m)
+    const renewal = await ca('renew', 'frank', '--json')
+    expect(renewal.stderr).toContain('frank was revoked')
+    const { msp, certificate } = json(renewal) as typeof before
     expect(msp).toBe(before.msp)
     const [old, renewed] = [new X509Certificate(before.certificate), new X509Certificate(certificate)]
     expect(renewed.subject).toBe(old.subject)
@@ -198,6 +201,7 @@ describe('a CA service', () => {
       crl: expect.stringContaining('X509 CRL'),
     })
     expect(crl()).toContain(bob.serialNumber)
+    for (const repeated of ['bob', bob.serialNumber]) expect(asAdmin('revoke', repeated)).toMatchObject({ status: 0 })
     expect(json(at('show', '--json'))).toMatchObject({ name: 'ca.org1' })
   })
 })

@@ -218,6 +218,24 @@ describe('a chaincode package', () => {
     )
   })
 
+  it('refuses passwords, and leaves out a snapshot', async () => {
+    const files = {
+      'package.json': '{}',
+      'password.js': '',
+      'snap/_snapshot_signable_metadata.json': '{}',
+      'snap/txids.data': '',
+    }
+    const network = 'organizations: [Org1]\nstateDb: { options: { password: { file: ./src/my login } } }'
+    const secrets = { 'network.yaml': network, 'db-password.txt': '', 'prod.env': '', 'src/my login': '' }
+    await expect(packageFolder(await project('passwords', { ...files, ...secrets }), 'l')).rejects.toThrow(
+      /db-password.txt holds.*\n.*prod.env holds.*\n.*my login holds a secret of the network file\nEvery/,
+    )
+    const code = spawnSync('tar', ['-xzO', 'code.tar.gz'], {
+      input: await packageFolder(await project('snapshot', files), 'l'),
+    }).stdout
+    expect(tar(['-tz'], code)).toBe('src/package.json\nsrc/password.js\n')
+  })
+
   it('includes node_modules on request', async () => {
     const path = await project('vendored', { 'package.json': '{}', 'node_modules/a/a.js': '', 'node_modules/.bin/a': '' })
     expect((await contents(path, true)).names).toEqual(['src/node_modules/a/a.js', 'src/package.json'])

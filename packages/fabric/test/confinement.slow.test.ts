@@ -55,6 +55,8 @@ const FILES = {
   'project/src/contract.js': CONTRACT,
   'project/src/old.cjs': 'exports.answer = 42',
   'project/src/rates.csv': 'EUR,1',
+  'project/src/login': 'secret',
+  'project/src/db-password.txt': 'secret',
   'project/src/.env': 'PASSWORD=secret',
   'project/src/staging.yaml': 'organizations: [Org1]\nstateDb: secret',
   'project/settings.json': '{ "currency": "EUR" }',
@@ -63,6 +65,7 @@ const FILES = {
   'project/staging.json': '{ "organizations": ["Org1"], "stateDb": "secret" }',
   'project/network.yaml': `organizations: [Org1]
 storage: { folder: ./any name }
+# password: { file: ./src/login }
 chaincodes: { module: { module: ./src/contract.js }, project: { project: . } }`,
   // A member of a workspace, and a package in pnpm's layout, which reads a file of its own.
   'member/package.json': '{ "name": "member", "type": "module", "main": "index.ts" }',
@@ -164,7 +167,16 @@ describe.each(['module', 'project'])('a %s in the project that holds its network
   })
 
   it("cannot read the network's configuration, or other files beside it", async () => {
-    const files = ['network.yaml', '.env', 'audit-token', 'staging.json', 'src/.env', 'src/staging.yaml']
+    const files = [
+      'network.yaml',
+      '.env',
+      'audit-token',
+      'staging.json',
+      'src/.env',
+      'src/staging.yaml',
+      'src/login',
+      'src/db-password.txt',
+    ]
     for (const file of files) expect(await call('read', at(`project/${file}`)), file).toBe('ERR_ACCESS_DENIED')
     for (const file of ['project/staging.json', 'project/any name/public/ordering.json', 'elsewhere/token.json'])
       for (const fn of ['require', 'import']) expect(await call(fn, at(file)), file).toBe('ERR_ACCESS_DENIED')

@@ -3,12 +3,12 @@ import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { constants, gunzipSync } from 'node:zlib'
 import type { PluginContext } from '@heddle/api'
-import { isKeyFile, isNetworkFile } from './secret-files.ts'
+import { isKeyFile, isNetworkFile, isSecretName, secretsNamedIn } from './secret-files.ts'
 
 const CODE = /\.[cm]?[jt]s$/
 /** Packages import these, or load them with their code. */
 const CODE_DATA = /\.(json|map|wasm)$/
-const SECRET_NAME = /(\.(env|key)|_sk|^keystore|^secrets(\.\w+)?|^ordering-options\.json)$/i
+const KEY_NAME = /(\.key|_sk|^keystore|^ordering-options\.json)$/i
 
 /** The reason for most refusals. */
 export const OUTSIDE = 'it is outside the packages that the chaincode imports'
@@ -37,6 +37,7 @@ export function nodePathsOf({
  */
 export class ReadPolicy {
   private readonly configuration: string | undefined
+  private readonly secrets: readonly string[]
   /** The node's folder, and the data folder around it. */
   private readonly dataFolders: readonly string[]
   private readonly packages = new Set<string>()
@@ -45,6 +46,7 @@ export class ReadPolicy {
 
   constructor({ configuration, folder }: NodePaths) {
     this.configuration = configuration && realPathOf(configuration)
+    this.secrets = configuration === undefined ? [] : secretsNamedIn(configuration).map(realPathOf)
     const data = folder !== undefined && basename(dirname(folder)) === 'nodes' ? [dirname(dirname(folder))] : []
     this.dataFolders = (folder === undefined ? [] : [folder, ...data]).map(realPathOf)
   }
@@ -71,12 +73,14 @@ export class ReadPolicy {
   /** Returns why a file or folder is closed to the process, if its path tells. */
   refusalOfPath(path: string, isFolder: boolean): string | undefined {
     if (path === this.configuration && !isFolder) return 'it configures the network'
+    if (this.secrets.includes(path)) return 'the network file names it as a secret'
     if (!isFolder && CODE.test(path)) return undefined
     const above = foldersAbove(join(path, 'self'))
     const root = above.find((folder) => this.packages.has(folder))
     if (root === undefined) return OUTSIDE
     const inner = above.slice(0, above.indexOf(root))
-    if (inner.some((each) => basename(each).startsWith('.') || SECRET_NAME.test(basename(each)))) return 'it may hold secrets'
+    if (inner.map((each) => basename(each)).some((name) => name.startsWith('.') || KEY_NAME.test(name) || isSecretName(name)))
+      return 'it may hold secrets'
     if (inner.some((each) => this.dataFolders.includes(each) || isPartOfDataFolder(each))) return 'it is in a data folder'
     if ((!isFolder && CODE_DATA.test(path)) || above.some((folder) => this.open.has(folder))) return undefined
     return "it lies beside the network's own files; keep a chaincode and its files in a folder of their own"

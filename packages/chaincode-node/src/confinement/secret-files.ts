@@ -1,8 +1,10 @@
 // Recognizes the files that an operator keeps next to chaincode, and that neither the chaincode nor its package may have.
 
 import { createPrivateKey } from 'node:crypto'
-import { basename } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { basename, dirname, resolve } from 'node:path'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
+import { decodeText } from '@heddle/api/utilities'
 
 const NETWORK_FILE_NAME = /^network\.(ya?ml|json)$/i
 /** A contract's own data may list `organizations` too, so a file with another name must also have one of these at its top level. */
@@ -30,6 +32,19 @@ export function isNetworkFile(path: string, content: Buffer): boolean {
   if (!/\.(ya?ml|json)\b[^/\\]*$/i.test(path) || /\.(map|[cm]?[jt]s)$/.test(path)) return false
   const keys = topLevelKeys(asciiOf(content))
   return keys.includes('organizations') && NETWORK_KEYS.some((key) => keys.includes(key))
+}
+
+/** Whether a name is one that people give to passwords, such as `prod.env` or `db-password.txt`. */
+export function isSecretName(name: string): boolean {
+  return /(\.(env|token)|^secrets(\.\w+)?|passw(or)?ds?(\.txt)?)$/i.test(name) && !SOURCE.test(name)
+}
+
+/** Returns the paths of the passwords and tokens that a network file names, each as `file: PATH`. */
+export function secretsNamedIn(networkFile: string): string[] {
+  if (!/\.(ya?ml|json)$/i.test(networkFile) || !existsSync(networkFile)) return []
+  const text = decodeText(readFileSync(networkFile), { fatal: false })
+  const paths = text.matchAll(/\bfile["']?[ \t]*:(?!\/\/)[ \t]*(?:"([^"\n]+)"|'([^'\n]+)'|([^,}#\r\n]+))/g)
+  return Array.from(paths, ([, ...forms]) => resolve(dirname(networkFile), forms.join('').trim()))
 }
 
 /** Reads JSON, and the keys of YAML without parsing it. In flow style, those of every level count. */

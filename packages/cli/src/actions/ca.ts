@@ -106,8 +106,10 @@ async function claimMspFolder(folder: string, name: string): Promise<void> {
 export async function renew(name: string, options: AuthorityOptions, output: Output): Promise<void> {
   if (options.url === undefined)
     return withAuthority(options, async (authority) => {
+      const wasRevoked = authority.members.some((each) => each.name === name && each.isRevoked)
       const { role, certificate } = await authority.renew(name)
       const isNode = role === 'peer' || role === 'orderer'
+      if (wasRevoked && !isNode) output.log(`${name} was revoked, and can transact again with the new key`)
       const folder = isNode ? `${authority.path}/${role}s/${name}/msp` : folderOf(authority, name)
       printCertificate('renewed', name, certificate, folder, options, output)
       if (!isNode || options.json === true) return
@@ -206,9 +208,9 @@ export async function list(options: AuthorityOptions, output: Output): Promise<v
   output.print(table(identities.map((each) => Object.values(each).map(String))))
 }
 
-function memberRow({ name, role, certificate }: LocalCa['members'][number]) {
+function memberRow({ name, role, certificate, isRevoked }: LocalCa['members'][number]) {
   const { serialNumber, notAfter } = presentedCertificate(certificate)
-  return { name, role, serialNumber, notAfter: new Date(notAfter).toISOString() }
+  return { name, role, serialNumber, notAfter: new Date(notAfter).toISOString(), status: isRevoked ? 'revoked' : 'enrolled' }
 }
 
 async function serviceIdentities(options: AuthorityOptions) {

@@ -20,6 +20,9 @@ export interface RevokeOptions extends AuthorityOptions {
   readonly reason?: string
 }
 
+/** Fabric CA's ErrCertAlreadyRevoked. */
+const ALREADY_REVOKED = 66
+
 /** What a CA has revoked. Channels know nothing of it yet. */
 interface Revoked {
   /** The CA's new revocation list (PEM). */
@@ -55,8 +58,13 @@ export async function revoke(name: string, options: RevokeOptions, output: Outpu
       : output.print(`revoked ${name}; once it has a new key, update each channel with \`${command}\`\n`)
   const { channels, problems } =
     organization === undefined
-      ? { channels: [], problems: [`no administrator of this CA's organization is in the data folder of ${options.config}`] }
+      ? {
+          channels: [],
+          problems: [`${options.config} is missing, or its data folder has no administrator of this CA's organization`],
+        }
       : await publish(crl, organization, options.config)
+  if (target.name === 'admin' && options.url === undefined)
+    output.log('commands sign updates as `admin`; give it a new key with `heddle ca renew admin`')
   const done = channels.map((channel) => `channel ${channel} refuses ${name}\n`).join('')
   if (problems.length === 0)
     return options.json === true
@@ -88,14 +96,19 @@ async function revokeAtService({ name, certificate, serial }: Target, options: R
     certificate === undefined
       ? presentedCertificate((await serviceInfo(options)).certificate).subjectKeyId
       : presentedCertificate(certificate).authorityKeyId
-  const result = await callService(await serviceOf(options), 'POST', 'revoke', 'token', {
+  const [service, ca] = [await serviceOf(options), caName === undefined ? {} : { caname: caName }]
+  const result = await callService(service, 'POST', 'revoke', 'token', {
     ...(certificate !== undefined || /^[0-9a-f]{16,}$/.test(serial) ? { serial, aki } : { id: name }),
     ...(reason === undefined ? {} : { reason }),
-    ...(caName === undefined ? {} : { caname: caName }),
+    ...ca,
     gencrl: true,
+  }).catch((error: CommandError) => {
+    if (error.data?.code !== ALREADY_REVOKED) throw error
   })
+  // A repeated request gets no list, but the channels may still lack it.
+  const crl = decoded(result?.CRL || (await callService(service, 'POST', 'gencrl', 'token', ca)).CRL)
   const isNode = network !== undefined && organizationsOf(network).some(({ nodes }) => nodes.includes(name))
-  return { crl: decoded(result.CRL), organization: network && (await organizationWithCa(network, aki)), isNode }
+  return { crl, organization: network && (await organizationWithCa(network, aki)), isNode }
 }
 
 /** A list in the MSP of another organization would revoke nobody, so the CA's key decides, and not `--organization`. */

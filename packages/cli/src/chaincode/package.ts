@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto'
 import { existsSync, globSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
-import { join, posix, relative, sep } from 'node:path'
+import { join, posix, relative, resolve, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/ledger'
-import { isNetworkFile } from '@heddle/chaincode-node'
+import { isNetworkFile, secretsNamedIn } from '@heddle/chaincode-node'
 import { DataFolder } from '@heddle/sdk/host'
 import { PRIVATE_FOLDER } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
-import { readManifest } from '../packages/manifest.ts'
+import { foldersWith, readManifest } from '../packages/manifest.ts'
 import { neededByPeer } from './node-files.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
 import type { Selection } from './select-contract.ts'
@@ -67,13 +67,14 @@ export async function packageFolder(
   files.sort((a, b) => compareUtf8(slashed(a.path), slashed(b.path)))
   const entries: TarEntry[] = []
   const secrets: string[] = []
+  const named = foldersWith('network.yaml', resolve(folder)).flatMap((each) => secretsNamedIn(join(each, 'network.yaml')))
   let bytes = 0
   for (const { path, name } of files) {
     const content = await readFile(path)
     // The keys in a dependency are its published test data.
     if (!name.includes(type === 'golang' ? '/vendor/' : '/node_modules/')) {
       if (isPackage(content) || isNetworkFile(path, content)) continue
-      const secret = secretIn(path, content)
+      const secret = secretIn(resolve(path), content, named)
       if (secret !== undefined) secrets.push(`${path} holds ${secret}`)
     }
     bytes += content.length
@@ -97,8 +98,9 @@ function isPasswordFolder(path: string): boolean {
   return `/${slashed(path)}`.endsWith(`/${PRIVATE_FOLDER}/secrets`) && globSync('*.env*', { cwd: path }).length > 0
 }
 
-/** Whether a network keeps its keys or ledgers at this path. A new organization's folder has only keys, and a restored one only ledgers. */
+/** Whether a network keeps its keys, ledgers or a snapshot at this path. A new organization's folder has only keys, and a restored one only ledgers. */
 function isDataFolder(path: string): boolean {
+  if (existsSync(join(path, '_snapshot_signable_metadata.json'))) return true
   const { orderingRecord, nodes } = new DataFolder(path)
   return (
     existsSync(nodes) &&
@@ -180,9 +182,13 @@ async function filesBelow(
     if (entry.isDirectory()) found.push(...(await filesBelow(path, segments, isExcluded)))
     else if (entry.isFile()) found.push(path)
     else
-      throw new CommandError('COMMAND_BAD_ARGUMENT', `${path} is not a regular file or folder; packages cannot contain links`, {
-        path,
-      })
+      throw new CommandError(
+        'COMMAND_BAD_ARGUMENT',
+        `${path} is not a regular file or folder; packages cannot contain links, so replace it with a copy (npm install --install-links)`,
+        {
+          path,
+        },
+      )
   }
   return found
 }

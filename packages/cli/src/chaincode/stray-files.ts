@@ -1,14 +1,21 @@
 // Recognizes, by their content, the files that other commands leave in a project and that do not belong in its package.
+import { basename } from 'node:path'
 import { constants, gunzipSync } from 'node:zlib'
-import { isKeyFile } from '@heddle/chaincode-node'
+import { isKeyFile, isSecretName } from '@heddle/chaincode-node'
 import { isBackup } from '@heddle/sdk/host'
 
 /** The start of a peer's file of private data. */
 const PRIVATE_DATA = 'HDLPRIVD\0'
 
-/** Says what kind of secret a file is, if any. */
-export function secretIn(path: string, content: Buffer): string | undefined {
+/**
+ * Says what kind of secret a file is, if any.
+ *
+ * @param named the secrets that a network file names
+ */
+export function secretIn(path: string, content: Buffer, named: readonly string[]): string | undefined {
   if (isKeyFile(path, content)) return 'a private key'
+  if (named.includes(path)) return 'a secret of the network file'
+  if (isSecretName(basename(path))) return 'a password, by its name'
   if (isBackup(startOf(content))) return "a node's backup"
   return content.includes(PRIVATE_DATA) ? "a peer's private data" : undefined
 }

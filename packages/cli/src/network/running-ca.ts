@@ -27,8 +27,7 @@ export async function answerCaRequest(network: Network, { organization, method, 
   const ca = await hostOf(network).storedCa(organization)
   if (method !== undefined) return Reflect.apply(ca[method], ca, args)
   const { commonName, certificate } = ca.authority
-  const members = ca.members.map(({ name, role, certificate }) => ({ name, role, certificate }))
-  return { name: ca.name, path: ca.path, authority: { commonName, certificate }, members }
+  return { name: ca.name, path: ca.path, authority: { commonName, certificate }, members: ca.members }
 }
 
 async function publishList(network: Network, organization: string, channel: string, file: string): Promise<void> {

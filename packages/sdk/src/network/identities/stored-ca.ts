@@ -29,7 +29,7 @@ export interface StoredCa {
   /** The organization's folder, in the layout of Fabric's test network. */
   readonly path: string
   readonly authority: CertificateAuthority
-  readonly members: readonly Pick<Member, 'name' | 'role' | 'certificate'>[]
+  readonly members: readonly (Pick<Member, 'name' | 'role' | 'certificate'> & { readonly isRevoked: boolean })[]
   /**
    * Enrolls a new member and writes its certificate and key to the folder.
    *
@@ -176,7 +176,12 @@ function storedCa(
       return identities.authority
     },
     get members() {
-      return identities.all
+      return identities.all.map(({ name, role, certificate }) => ({
+        name,
+        role,
+        certificate,
+        isRevoked: identities.isRevoked(certificate),
+      }))
     },
     async enroll(name, options = {}) {
       if (identities.find(name) !== undefined)
