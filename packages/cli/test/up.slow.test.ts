@@ -446,8 +446,8 @@ describe('a running network', () => {
     expect(await heddle(...to('bench', 'store', 'get', 'a', '--seconds', '-1'))).toMatchObject({ status: 2 })
   })
 
-  it('refuses CA commands on a folder that is in use', async () => {
-    expect(await heddle(...to('ca', 'list'))).toMatchObject({ status: 1, err: expect.stringContaining('DISK_LOCKED') })
+  it('serves CA commands on the folder that it has locked', async () => {
+    expect(await heddle(...to('ca', 'list'))).toMatchObject({ status: 0, out: expect.stringContaining('peer0.org1') })
   })
 
   it('stops on a signal, leaving ledgers that verify offline and no listeners', async () => {
