@@ -10,6 +10,7 @@ import { setFlagsFromString } from 'node:v8'
 import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { defaultSimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { standardError } from '@heddle/api/internal/environment/log-stream'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { rwsetOf, type TestPeer, testPeer } from '../../../../core/test/support/endorse/endorsement.fixture.ts'
 import { SystemClock } from '../../../test/support/chaincode/worker/system-clock.fixture.ts'
@@ -36,10 +37,7 @@ async function collectionStarted(kind: IsolateKind): Promise<void> {
     return channel.close()
   }
   const { promise, resolve } = Promise.withResolvers<void>()
-  using _ = vi.spyOn(process.stderr, 'write').mockImplementation(() => {
-    resolve()
-    return true
-  })
+  using _ = vi.spyOn(standardError, 'write').mockImplementation(() => resolve())
   await promise
 }
 
