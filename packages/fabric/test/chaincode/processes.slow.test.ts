@@ -87,7 +87,7 @@ it('kills a process that does not register in time', async () => {
 })
 
 it('leaves neither a child nor its descendants behind after SIGKILL', async () => {
-  const child = new URL('../../dist/processes/child.js', import.meta.url).href
+  const child = import.meta.resolve('@heddle/chaincode-node')
   // Each process holds a connection open, so its end is an event.
   const closed: Promise<unknown>[] = []
   const server = createServer((socket) =>
