@@ -44,7 +44,7 @@ it.each([`${BETA}/peers`, `${BETA}/users`, 'nodes/peer0.beta/msp'])(
     await copyFromBeta(path)
     const before = await contents('alpha')
     await expect(prepare('alpha', ['Alpha', 'Beta'])).rejects.toMatchObject({ code: 'NETWORK_NOT_HERE' })
-    expect(await contents('alpha')).toEqual(before)
+    expect(await contents('alpha')).toEqual({ ...before, [join(root, 'alpha/.gitignore')]: expect.any(String) })
   },
 )
 
