@@ -1,11 +1,16 @@
 // Runs one plan, given as JSON, in a data folder. The process reports to its parent, which detects a crash and removes the folder.
 import { Rng } from '@heddle/testkit/simulator'
+import { overload } from '../../../packages/api/dist/transport/overload.js'
 import { Halt } from '../support/halt.ts'
 import { report, runAsChild } from '../support/scenario-process.ts'
 import { type Arena, Attacker } from './attacker.ts'
 import { checkAgreement, checkCommits, checkPrivacy, checkRemoval, checkRevocation } from './checks.ts'
 import { startConsortium } from './consortium.ts'
 import { ATTACKS, type Plan } from './plan.ts'
+
+// The attacker shares this event loop with all nodes, so its own work would make them shed the connections whose budgets it tests.
+// The floods test shedding, with a process for each node.
+overload.update = () => {}
 
 async function run(plan: Plan, folder: string): Promise<void> {
   const rng = new Rng(`hostile-member attacks ${plan.seed}`)
