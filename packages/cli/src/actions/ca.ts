@@ -253,7 +253,7 @@ export async function serviceInfo(options: AuthorityOptions): Promise<{ name: st
 }
 
 const caQuery = ({ caName }: AuthorityOptions): string => (caName === undefined ? '' : `?ca=${encodeURIComponent(caName)}`)
-const caBody = ({ caName }: AuthorityOptions): object => (caName === undefined ? {} : { caname: caName })
+export const caBody = ({ caName }: AuthorityOptions): object => (caName === undefined ? {} : { caname: caName })
 
 /** Runs `work` on a CA in the data folder, through the process that runs the network if there is one. */
 export async function withAuthority<T>(

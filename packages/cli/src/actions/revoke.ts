@@ -13,7 +13,7 @@ import { runningPublisher } from '../network/running-ca.ts'
 import { organizationsOf } from '../network/selection.ts'
 import type { Output } from '../output.ts'
 import { readPemInput } from '../read-input.ts'
-import { type AuthorityOptions, decoded, serviceInfo, serviceOf, withAuthority } from './ca.ts'
+import { type AuthorityOptions, caBody, decoded, serviceInfo, serviceOf, withAuthority } from './ca.ts'
 import { update } from './channel-update.ts'
 
 export interface RevokeOptions extends AuthorityOptions {
@@ -89,24 +89,24 @@ function revokeInFolder({ name, certificate, serial }: Target, options: RevokeOp
 }
 
 async function revokeAtService({ name, certificate, serial }: Target, options: RevokeOptions): Promise<Revoked> {
-  const { reason, caName } = options
+  const { reason } = options
   const network = existsSync(options.config) ? await loadConfigFile(options.config) : undefined
   // The service identifies a certificate by its serial number and its issuer's key ID.
   const aki =
     certificate === undefined
       ? presentedCertificate((await serviceInfo(options)).certificate).subjectKeyId
       : presentedCertificate(certificate).authorityKeyId
-  const [service, ca] = [await serviceOf(options), caName === undefined ? {} : { caname: caName }]
+  const service = await serviceOf(options)
   const result = await callService(service, 'POST', 'revoke', 'token', {
     ...(certificate !== undefined || /^[0-9a-f]{16,}$/.test(serial) ? { serial, aki } : { id: name }),
     ...(reason === undefined ? {} : { reason }),
-    ...ca,
+    ...caBody(options),
     gencrl: true,
   }).catch((error: CommandError) => {
     if (error.data?.code !== ALREADY_REVOKED) throw error
   })
   // A repeated request gets no list, but the channels may still lack it.
-  const crl = decoded(result?.CRL || (await callService(service, 'POST', 'gencrl', 'token', ca)).CRL)
+  const crl = decoded(result?.CRL || (await callService(service, 'POST', 'gencrl', 'token', caBody(options))).CRL)
   const isNode = network !== undefined && organizationsOf(network).some(({ nodes }) => nodes.includes(name))
   return { crl, organization: network && (await organizationWithCa(network, aki)), isNode }
 }

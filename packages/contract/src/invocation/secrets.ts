@@ -1,3 +1,4 @@
+import { isObject } from '../tables/private/private-record.ts'
 import { parseJson } from '../values/json.ts'
 
 type Fields = Record<string, unknown>
@@ -77,8 +78,6 @@ function* jsonIn(text: string, [open, close]: '{}' | '[]'): Generator<unknown, u
     opening.lastIndex = end
   }
 }
-
-const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null && !Array.isArray(value)
 
 function jsonOfFields(fields: Fields, names: readonly string[]): string {
   return jsonOf(Object.fromEntries(names.map((name) => [name, fields[name]])))

@@ -10,7 +10,8 @@ export const PARTIES = '$parties'
 const VALUE = '$value'
 export const ADDED_FIELDS: readonly string[] = [SALT, PARTIES, VALUE]
 
-const isObject = (record: unknown): record is Fields => typeof record === 'object' && record !== null && !Array.isArray(record)
+export const isObject = (record: unknown): record is Fields =>
+  typeof record === 'object' && record !== null && !Array.isArray(record)
 
 /** Adds fields to the JSON of a stored record. */
 export function withAdded(json: string, added: Fields): string {
