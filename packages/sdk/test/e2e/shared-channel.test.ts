@@ -6,7 +6,12 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { transaction } from '../../../core/test/support/validate/test-ledger.fixture.ts'
 import { expectHealthy, member, orderingOf, startNetwork } from '../bad-input/bad-input.fixture.ts'
 
+const refusers = new Set<string>()
 const chaincode = defineChaincode({
+  refuse(stub) {
+    refusers.add(stub.getMspID())
+    throw new Error('refused')
+  },
   protect: (stub) =>
     stub.setStateValidationParameter(
       'k',
@@ -24,6 +29,15 @@ it('endorsers name the protocol limit that a transaction exceeds only on a chann
   const protect = (channel: string) => network.gateway('Org1').channel(channel).contract('keys').submit('protect')
   await expect(protect('main')).rejects.toThrow('MAX_POLICY_PRINCIPALS')
   await expect(protect('own')).rejects.toMatchObject({ cause: { code: 'ENDORSER_BAD_KEY_POLICY' } })
+})
+
+it('a gateway sends a proposal, whose signature salts private records, to other organizations only once it has planned', async () => {
+  const refuse = (channel: string) => network.gateway('Org1').channel(channel).contract('keys').submit('refuse')
+  await expect(refuse('main')).rejects.toThrow('refused')
+  await expectHealthy(network)
+  expect([...refusers]).toEqual(['Org1MSP'])
+  await expect(refuse('own')).rejects.toThrow('refused')
+  await expect.poll(() => [...refusers]).toEqual(['Org1MSP', 'Org2MSP'])
 })
 
 it('orderers refuse such a transaction only on that channel', async () => {

@@ -151,8 +151,10 @@ export class EndorsementPlanner {
     const ordered = preferred === undefined ? all : withFirst(preferred, all)
     if (ordered[0] !== undefined) collector.start(ordered[0])
     // The salts of private records derive from the proposal's signature, so an outsider gets it only once the plan needs that peer.
+    // On Fabric's peers, nothing else may protect a salt, and any chaincode can reach a collection through a call.
+    const early = peer.committer.fabric === undefined ? (likely ?? []) : []
     const declared = await this.policiesOf(peer).declaredCollections(peer.ledger.state, call.chaincode)
-    for (const candidate of membersOf(declared, likely ?? [])) collector.start(candidate)
+    for (const candidate of membersOf(declared, early)) collector.start(candidate)
     const gathered = await collector.gather(ordered, (usable, failures) => {
       const refusing = failures.find(({ error }) => !canFailOver(error))?.candidate.endpoint.mspId
       const able = usable.filter((each) => mayHavePrivateData(each, failures))
