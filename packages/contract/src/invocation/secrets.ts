@@ -21,11 +21,16 @@ export class Secrets {
 
   /** By its JSON, the source of each secret that is a list or a single value. */
   private readonly others = new Map<string, string>()
+  /** How deeply those are nested. Values of one depth cannot contain each other, so comparing only them takes linear time. */
+  private readonly depths = new Set<number>()
 
   /** Adds a value of any type, and the objects within a list. */
   add(value: unknown, source: string): void {
     const json = isObject(value) ? '' : (jsonOf(value) ?? '')
-    if (json.length >= MIN_JSON_CHARS) this.others.set(json, source)
+    if (json.length >= MIN_JSON_CHARS) {
+      this.others.set(json, source)
+      this.depths.add(depthOf(value, new Map()))
+    }
     this.addObjects(value, source)
   }
 
@@ -42,9 +47,11 @@ export class Secrets {
   /** Yields each secret at any depth of a value or of the JSON in its strings. An object may have further fields. */
   *within(place: unknown): Generator<Secret, undefined> {
     const values = new Set([place])
+    const depths = new Map<object, number>()
     for (const value of values) {
       if (ArrayBuffer.isView(value)) continue
-      const whole = this.others.size === 0 || isObject(value) ? '' : jsonOf(value)
+      const mayEqual = this.others.size > 0 && !isObject(value) && this.depths.has(depthOf(value, depths))
+      const whole = mayEqual ? jsonOf(value) : ''
       if (this.others.has(whole)) yield [whole, this.others.get(whole)!]
       if (typeof value === 'string') {
         for (const json of jsonIn(value, '{}')) values.add(json)
@@ -77,6 +84,14 @@ function* jsonIn(text: string, [open, close]: '{}' | '[]'): Generator<unknown, u
     yield parseJson(text.slice(start.index, end))
     opening.lastIndex = end
   }
+}
+
+function depthOf(value: unknown, known: Map<object, number>): number {
+  if (typeof value !== 'object' || value === null) return 0
+  let depth = known.get(value)
+  depth ??= Object.values(value).reduce<number>((most, each) => Math.max(most, depthOf(each, known) + 1), 0)
+  known.set(value, depth)
+  return depth
 }
 
 function jsonOfFields(fields: Fields, names: readonly string[]): string {
