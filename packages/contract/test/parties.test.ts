@@ -241,7 +241,8 @@ it("keeps a record's stored parties when an upgrade of the table would name othe
       },
     },
   })
-  await network.channel('main').deploy('trades', { chaincode, version: '2' })
+  await expect(network.channel('main').deploy('trades', { chaincode, version: '2' })).rejects.toThrow('cannot get other parties')
+  await network.channel('main').deploy('trades', { chaincode, version: '2', acceptDataLoss: true })
   await expect(network.gateway('A').contract(chaincode).evaluate.check({ id: 'renamed' })).rejects.toThrow(
     'has changed visibleTo',
   )

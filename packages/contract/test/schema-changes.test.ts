@@ -231,3 +231,30 @@ it.each([
 ])('advises an upgrade that gives the old default its type, %#', async (before, after, advice) => {
   expect(await compared(table(record({ fee: before })), table(record({ fee: after })))).toContain(advice)
 })
+
+describe('a table with visibleTo', () => {
+  const value = z.object({ id: z.string(), buyer: z.string(), seller: z.string() })
+  const shared = (visibleTo: (trade: any) => unknown, ...upgrades: unknown[]) => ({
+    tables: { rows: { key: ['id'], value, visibleTo, upgrades } },
+  })
+  const withAuditor = (auditor: string) => (trade: any) => [trade.buyer, trade.seller, auditor]
+  const before = shared(withAuditor('AMSP'))
+
+  it.each([
+    ['other code', shared((trade) => [trade.buyer]), 'its visibleTo has changed'],
+    ['another constant', shared(withAuditor('BMSP')), 'its visibleTo has changed'],
+    ['an upgrade of a party', shared(withAuditor('AMSP'), (old: any) => ({ ...old, buyer: `${old.buyer}MSP` })), 'field buyer'],
+  ])('stops for %s', async (_, after, reason) => {
+    expect(await compared(before, after)).toMatch(new RegExp(`^refused: .*${reason}`, 's'))
+  })
+
+  it('accepts the same function, also with an upgrade of other fields', async () => {
+    expect(await compared(before, before)).toBe('')
+    expect(
+      await compared(
+        before,
+        shared(withAuditor('AMSP'), (old: object) => ({ ...old, note: '' })),
+      ),
+    ).toBe('')
+  })
+})

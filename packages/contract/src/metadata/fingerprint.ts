@@ -32,6 +32,16 @@ export async function describeUpgrades(upgrades: readonly ((older: object) => ob
   return described
 }
 
+/** Describes a table's `visibleTo` by its code, and by what it does with a record in which each field has its own name as the value. */
+export async function describeParties(visibleTo: unknown): Promise<{ code: string; fields: string[] }> {
+  const fields = new Set<string>()
+  const probe = new Proxy({}, { get: (_, field) => (typeof field === 'string' && fields.add(field) ? field : undefined) })
+  return {
+    code: fingerprint([visibleTo, plain(await attempt(() => (visibleTo as (record: object) => unknown)(probe)))]),
+    fields: [...fields],
+  }
+}
+
 /** Returns a copy that JSON can hold, or undefined if there is none. A bigint becomes its digits. */
 export function plain(value: unknown): unknown {
   try {

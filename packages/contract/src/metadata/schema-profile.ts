@@ -2,8 +2,9 @@
 // a deployment can compare how two versions read the stored data. It comes from the internals of Zod and Valibot. No transaction depends on it.
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import type { TableDefinition } from '../tables/table.ts'
 import type { Versioned } from '../values/versions.ts'
-import { attempt, behaviorOf, describeUpgrades, fingerprint, plain, settingsOf } from './fingerprint.ts'
+import { attempt, behaviorOf, describeParties, describeUpgrades, fingerprint, plain, settingsOf } from './fingerprint.ts'
 
 /** A JSON Schema, whose `$ref` is the position of another node of the profile. */
 interface Node {
@@ -45,8 +46,12 @@ const LIMITS: Readonly<Record<string, string>> = {
 }
 
 /** Describes how a table or an event reads its stored values. The profile is absent if the schema has no end. */
-export async function readingOf({ value, upgrades }: Versioned): Promise<object> {
-  return { profile: await attempt(() => new Profile().of(value)), upgrades: await describeUpgrades(upgrades) }
+export async function readingOf({ value, upgrades, visibleTo }: Versioned & Pick<TableDefinition, 'visibleTo'>): Promise<object> {
+  return {
+    profile: await attempt(() => new Profile().of(value)),
+    upgrades: await describeUpgrades(upgrades),
+    parties: visibleTo && (await describeParties(visibleTo)),
+  }
 }
 
 class Profile {

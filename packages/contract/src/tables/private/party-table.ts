@@ -7,6 +7,7 @@ import { parseJson } from '../../values/json.ts'
 import type { Fields } from '../../values/versions.ts'
 import { PARTIES } from './private-record.ts'
 import { IMPLICIT, PrivateTable } from './private-table.ts'
+import { SecretKeys } from './secret-keys.ts'
 
 /** How the peers of Heddle and of Fabric refuse the implicit collection of an organization that is not on the channel. */
 const UNKNOWN_COLLECTION = /collection \S+ could not be found|collection (config|\[.*\]) not defined/
@@ -25,6 +26,7 @@ interface Shared {
 /** A table with `visibleTo`. Each client sees the records of its own organization, and for it the others do not exist. */
 export class PartyTable extends PrivateTable {
   private sharing: Promise<string> | undefined
+  private keys: SecretKeys | undefined
 
   protected override get collection(): string {
     return IMPLICIT + this.transaction.caller.mspId
@@ -85,6 +87,8 @@ export class PartyTable extends PrivateTable {
     const parties = this.partiesOf(record)
     if (shared !== undefined && String(shared.parties) !== String(parties))
       throw this.invalid('the parties of a record cannot change; purge it, and write a new one in another transaction')
+    this.keys ??= new SecretKeys(this.stub, this.records)
+    if (shared === undefined) this.keys.check(record, parties)
     const holders = shared?.holders ?? (await this.checkNew(key, parties))
     const stored = await this.salted(key, json, record, { [PARTIES]: parties })
     for (const party of holders) await transaction.store(key, stored, IMPLICIT + party)

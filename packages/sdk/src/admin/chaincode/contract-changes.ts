@@ -29,6 +29,8 @@ interface Stored {
   readonly key?: readonly string[]
   readonly collection?: string
   readonly saltField?: string | false
+  /** For a table with `visibleTo`, a hash of that function, and the fields that it reads. */
+  readonly parties?: { readonly code: string; readonly fields: readonly string[] }
   readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
   /** What becomes of some strings in each field by which records are looked up or hashed. */
   readonly samples?: Readonly<Record<string, readonly (string | null)[]>>
@@ -118,10 +120,12 @@ function compare(old: Side, next: Side, step: () => void): string[] {
   if (!before?.isProfile) found.push(...otherSteps(old, next))
   const moved = movedRecords(old, next, found)
   if (moved !== undefined) return [`${moved}; ${COPY}`]
+  const words = new Set(next.upgrades?.slice(from - 1).flatMap((each) => each.words))
+  const otherParties = changedParties(old, next, words)
+  if (otherParties !== undefined) return [otherParties]
   // What an upgrade returns is checked when a value is read.
   if (to > from) {
     if (before === undefined || next.upgrades === undefined) return []
-    const words = new Set(next.upgrades.slice(from - 1).flatMap((each) => each.words))
     return [...forgottenDefaults(defaultsIn(before, step), found, words), ...strandedMatches(old, before, found, words)]
   }
   const upgrade = old.key
@@ -195,6 +199,16 @@ function forgottenDefaults(
     if (mentions(name) ? isFilled : !changes.has(name)) return []
     return `values from before the default of field ${name} lack it, and the new upgrade gets them so; let it fill in ${JSON.stringify(value)}`
   })
+}
+
+/** The copies of a record stay with its first parties, so a record for which `visibleTo` names others can no longer be written or verified. */
+function changedParties({ parties: was }: Side, { parties: is }: Side, words: ReadonlySet<string>): string | undefined {
+  if (was === undefined) return undefined
+  const converted = was.fields.find((field) => isMentioned(field, words))
+  if (was.code === is?.code && converted === undefined) return undefined
+  const change =
+    was.code === is?.code ? `its upgrade may convert field ${converted}, which visibleTo reads` : 'its visibleTo has changed'
+  return `${change}, and stored records cannot get other parties; accept the loss once if they keep theirs, or else ${COPY}`
 }
 
 /** Outside its collection, `matches` confirms an older record only if the upgrades have done no more than add fields. */
