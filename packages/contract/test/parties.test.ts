@@ -221,6 +221,10 @@ it('verifies a disclosure only if all its parties have the record', async () => 
   await expect(verify(json)).rejects.toMatchObject({ reason: { name: 'InvalidDisclosure' } })
 })
 
+it('says that a list of its records can only be evaluated', async () => {
+  await expect((as('A').submit as any).ids()).rejects.toThrow('evaluate the function instead')
+})
+
 it("keeps a record's stored parties when an upgrade of the table would name others", async () => {
   await put('A', tradeOf('renamed', 'A', 'B'))
   const upgrades = [(old: object) => ({ ...old, parties: ['AMSP', 'CMSP'] })]

@@ -32,10 +32,10 @@ export function preparedTransaction({ proposalBytes, transactionId }: ProposalCa
  */
 export function checkSubmittable(
   { transactionId }: ProposalCall,
-  { response }: PreparedTransaction,
+  { response }: { readonly response?: { readonly message: string } | undefined },
   gateway?: { readonly node: string; readonly mspId: string },
 ): void {
-  if (response.message !== 'evaluate only') return
+  if (response?.message !== 'evaluate only') return
   const message =
     'this call may contain private data, which a block would show to every organization; evaluate the function instead, or declare `publishes: true` on it'
   const details = gateway === undefined ? [] : [{ node: gateway.node, mspId: gateway.mspId, message }]

@@ -3,6 +3,7 @@ import { acceptedSigner } from '@heddle/api/internal/channel/preverify'
 import { BoundedMap } from '@heddle/api/utilities'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
 import { EndorseError } from '@heddle/client/internal/gateway/errors'
+import { checkSubmittable } from '@heddle/client/internal/gateway/prepared-transaction'
 import type { Policy } from '../../../channel/policy/policy.ts'
 import { RuleMarker } from '../../../channel/policy/rule-marker.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
@@ -83,6 +84,7 @@ export class EndorsementPlanner {
     const first = await (hasTransient
       ? this.simulateInOwn(call, collector, all)
       : this.simulateAnywhere(peer, call, collector, all))
+    checkSubmittable(call, first.response, peer)
     const { policies, collections } = await this.policiesOf(peer).ofInterest(
       peer.ledger.state,
       call.chaincode,
