@@ -51,6 +51,7 @@ it.each([
 it('accepts an ID, a party, a random key, a constant and a key that the argument shows', async () => {
   await submit().put({ table: 'byId' }, withRow('Alice'))
   await submit().put({ table: 'byName' }, withRow(randomUUID()))
+  await submit().put({ table: 'byName' }, withRow('UDAkkySkPxjsoFZTIQxwV'))
   await submit().putFixed(undefined, withRow('Alice'))
   await submit().put({ table: 'byName', shown: 'Coffee' }, withRow('Coffee'))
   // The ledger has the hash of this key already.

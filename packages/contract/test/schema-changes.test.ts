@@ -248,6 +248,11 @@ describe('a table with visibleTo', () => {
     expect(await compared(before, after)).toMatch(new RegExp(`^refused: .*${reason}`, 's'))
   })
 
+  it('stops for another threshold', async () => {
+    const above = (limit: number) => shared((trade) => (trade.cents > limit ? [trade.buyer, 'AMSP'] : [trade.buyer]))
+    expect(await compared(above(1000), above(100))).toContain('its visibleTo has changed')
+  })
+
   it('accepts the same function, also with an upgrade of other fields', async () => {
     expect(await compared(before, before)).toBe('')
     expect(

@@ -32,14 +32,13 @@ export async function describeUpgrades(upgrades: readonly ((older: object) => ob
   return described
 }
 
-/** Describes a table's `visibleTo` by its code, and by what it does with a record in which each field has its own name as the value. */
+/** Describes a table's `visibleTo` by its code, and by its results for records whose fields have a sample value, or their own names. */
 export async function describeParties(visibleTo: unknown): Promise<{ code: string; fields: string[] }> {
   const fields = new Set<string>()
-  const probe = new Proxy({}, { get: (_, field) => (typeof field === 'string' && fields.add(field) ? field : undefined) })
-  return {
-    code: fingerprint([visibleTo, plain(await attempt(() => (visibleTo as (record: object) => unknown)(probe)))]),
-    fields: [...fields],
-  }
+  const recordOf = (sample: unknown) =>
+    new Proxy({}, { get: (_, field) => fields.add(String(field)) && (sample ?? String(field)) })
+  const behavior = await behaviorOf((sample) => plain((visibleTo as (record: object) => unknown)(recordOf(sample))))
+  return { code: fingerprint([visibleTo, behavior]), fields: [...fields] }
 }
 
 /** Returns a copy that JSON can hold, or undefined if there is none. A bigint becomes its digits. */

@@ -4,9 +4,9 @@ import type { Fields } from '../../values/versions.ts'
 import type { Records } from '../records.ts'
 
 /** The name of a field that holds an ID, such as `id` or `tradeId`. */
-const ID_FIELD = /(^|_)(id|ID)$|[a-z\d](Id|ID)$/
+const ID_FIELD = /(^|_)(id|Id|ID)$|[a-z\d](Id|ID)$/
 /** A UUID, or other letters and digits that are long enough to be random. */
-const RANDOM_ID = /^(?=.*\d)[\w+/=-]{21,}$/
+const RANDOM_ID = /^[\w+/=-]{16,}$/
 
 /**
  * Refuses a key that the client seems to take for a secret, although its hash has no salt. Only tables with `visibleTo` can, because
@@ -24,16 +24,19 @@ export class SecretKeys {
 
   check(record: Fields, parties: readonly string[]): void {
     const { records, stub } = this
-    for (const field of records.definition.key) {
-      const value = String(record[field])
-      if (ID_FIELD.test(field) || RANDOM_ID.test(value) || parties.includes(value)) continue
+    const { key } = records.definition
+    const partOf = (field: string): string => String(record[field])
+    const isHidden = (field: string): boolean => {
       this.hidden ??= onlyIn([...stub.getTransient().values()].map(textOf), stub.getStringArgs().slice(1))
-      if (this.hidden.has(normalized(value)))
-        throw new Error(
-          `the key field ${field} of the private table ${records.table} comes from transient data, but every organization can guess a ` +
-            'key from its hash; use an ID as the key, or pass the field as an argument too if it is no secret',
-        )
+      return this.hidden.has(normalized(partOf(field)))
     }
+    const secret = key.find((field) => !ID_FIELD.test(field) && !parties.includes(partOf(field)) && isHidden(field))
+    // One random part that no block shows is a salt for the whole key.
+    if (secret === undefined || key.some((field) => RANDOM_ID.test(partOf(field)) && isHidden(field))) return
+    throw new Error(
+      `the key field ${secret} of the private table ${records.table} comes from transient data, but every organization can guess a key ` +
+        'from its hash; use a UUID as the key or, if the field is no secret, pass it as an argument too, or name it like `id` or `tradeId`',
+    )
   }
 }
 
