@@ -1,5 +1,5 @@
 import { defineContract } from '@heddle/contract'
-import { createNetwork, type Network } from '@heddle/sdk'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import * as z from 'zod'
 
@@ -17,7 +17,7 @@ const salted = { ...offer, salt: 's' }
 type Body = (ctx: any) => unknown
 let body: Body
 const run = {
-  args: z.union([Price, z.object({ item: z.string() })]).optional(),
+  args: z.union([Price, z.object({ item: z.string() }), z.array(z.int()), z.int()]).optional(),
   transient: { offer: Price.optional() },
   returns: z.any(),
   run: async (ctx: unknown) => (await body(ctx)) ?? null,
@@ -27,10 +27,17 @@ const trade = defineContract({
   tables: {
     prices: { key: ['item'], value: Price, collection: OWN },
     watched: { key: ['item'], value: z.object({ item: z.string() }), collection: OWN },
+    single: { key: [], value: z.union([z.int(), z.string(), z.array(z.string())]), collection: OWN },
     notes: { key: ['item'], value: z.object({ item: z.string(), more: z.unknown() }) },
   },
   events: { seen: z.any() },
   functions: { write: run, read: { ...run, readOnly: true }, reveal: { ...run, publishes: true } },
+})
+
+const untyped = defineChaincode({
+  publish: (stub, text = '') => stub.putState('k', text),
+  keep: (stub, text = '') => stub.putPrivateData(OWN, 'k', text),
+  kept: (stub) => stub.getPrivateData(OWN, 'k'),
 })
 
 let network: Network
@@ -39,7 +46,11 @@ const propose = (name: string, action: Body, args?: unknown, transient?: object)
   return (network.gateway('Org1').contract(trade).newProposal as any)[name](args, { transient })
 }
 beforeAll(async () => {
-  network = await createNetwork({ organizations: ['Org1'], debug: false, chaincodes: { trade: { chaincode: trade } } })
+  network = await createNetwork({
+    organizations: ['Org1'],
+    debug: false,
+    chaincodes: { trade: { chaincode: trade }, untyped: { chaincode: untyped } },
+  })
   const seed = await propose('write', ({ tables }) => tables.prices.put(price)).endorse()
   await (await seed.submit()).getStatus()
 })
@@ -104,6 +115,45 @@ it('endorses what shares only some fields with a secret, or only a key', async (
     return cents
   }
   expect(String((await propose('write', action, { item: 'coffee' }, { offer }).endorse()).getResult())).toContain('4217')
+})
+
+const commit = async (action: Body) => (await (await propose('write', action).endorse()).submit()).getStatus()
+const setSingle = (value: unknown) => commit((ctx) => ctx.tables.single.put(value))
+
+it('lets no caller test guesses of a record that is a single value', async () => {
+  await setSingle(123457)
+  const store =
+    (value: unknown): Body =>
+    async (ctx) =>
+      note(ctx, value ?? (await ctx.tables.single.get({})))
+  const guess: Body = (ctx) => ctx.tables.single.get({}).then(() => note(ctx, [123456, 123457]))
+  await propose('write', guess, [123456, 123457]).endorse()
+  await expect(propose('write', store(undefined), [123456]).endorse()).rejects.toThrow('a public value contains a record')
+  await expect(propose('write', (ctx) => ctx.tables.single.put(765432), 765432).endorse()).rejects.toThrow(
+    'the argument contains',
+  )
+  await setSingle('active')
+  await propose('write', (ctx) => ctx.tables.single.get({}).then(() => note(ctx, 'active'))).endorse()
+})
+
+it.each([['my secret diagnosis'], [['first secret', 'second secret']]])('refuses the record %j within a text', async (value) => {
+  await setSingle(value)
+  const action: Body = async (ctx) => ctx.emit.seen(`read ${await ctx.tables.single.get({})} today`)
+  await expect(propose('write', action).endorse()).rejects.toThrow('an event contains a record')
+})
+
+it('follows a secret into an untyped callee, and out of it', async () => {
+  const json = '{"item":"coffee","cents":"4217","terms":{"days":30,"unit":"kg"}}'
+  const pass =
+    (name: string): Body =>
+    async (ctx) => {
+      await stored(ctx)
+      await ctx.stub.invokeChaincode('untyped', [name, json], '')
+    }
+  await expect(propose('write', pass('publish')).endorse()).rejects.toThrow(`a callee writes ${RECORD}`)
+  await commit(pass('keep'))
+  const read: Body = async (ctx) => String((await ctx.stub.invokeChaincode('untyped', ['kept'], '')).payload)
+  await expect(propose('read', read).endorse()).rejects.toThrow('evaluate the function instead')
 })
 
 it('gives a receipt for a read of public data', async () => {

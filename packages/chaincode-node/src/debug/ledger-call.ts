@@ -55,9 +55,9 @@ export function writtenKey({ method, args }: Pick<LedgerCall, 'method' | 'args'>
 export function describeCall({ method, args, site, collection, followsPrivate, outcome }: LedgerCall): TracedCall {
   // Private values can pass between chaincodes, so only the name of the function is shown.
   const isInvoke = method === 'invokeChaincode'
-  // A typed contract gets the stored value of a private write this way in a replay.
-  const isReplayed = method === 'getHistoryForKey' && String(args[0]).startsWith('\0\u{10ffff}heddle replayed ')
-  const isPrivate = isInvoke || isReplayed || (collection !== undefined && method !== 'getPrivateDataHash')
+  // These answers to a typed contract may have private values.
+  const isAnswer = method === 'getHistoryForKey' && /^.\u{10ffff}heddle (replayed|public writes)/su.test(String(args[0]))
+  const isPrivate = isInvoke || isAnswer || (collection !== undefined && method !== 'getPrivateDataHash')
   const named = isInvoke
     ? args.with(
         1,

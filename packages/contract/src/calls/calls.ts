@@ -1,6 +1,7 @@
 import { ContractError, decodeReason, encodeReason } from '../errors.ts'
 import { adoptDeadline } from '../invocation/deadline.ts'
 import { EVALUATE_ONLY } from '../invocation/disclosure.ts'
+import { publicWrites, untypedReads } from '../invocation/peer.ts'
 import type { Stub } from '../invocation/stub.ts'
 import type { Transaction } from '../invocation/transaction.ts'
 import { argumentJson, canonicalJson, parseJson, textOf } from '../values/json.ts'
@@ -89,7 +90,7 @@ export class Calls {
       if (isJoint && transaction.peer === undefined) this.account(chaincode, report, response)
       else this.noteMessage(response)
       const { status, message, payload } = response
-      transaction.disclosure.mayHaveWritten ||= message !== EVALUATE_ONLY
+      await this.guardSecrets(sent, message)
       if (payload) transaction.salts.add(textOf(payload))
       if (status < 400) return response
       const refusal = transaction.refuse(errorOf(chaincode, message ?? ''))
@@ -102,6 +103,15 @@ export class Calls {
         payload: payload!,
       }
     })
+  }
+
+  /** An untyped callee guards no secrets, so the peer must say what it has done with them. */
+  private async guardSecrets(sent: unknown, message: string | undefined): Promise<void> {
+    const { disclosure, stub, peer, isReadOnly } = this.transaction
+    disclosure.mayHaveWritten ||= message !== EVALUATE_ONLY
+    if (peer === undefined) return
+    if (isReadOnly) disclosure.hasRead ||= (await untypedReads(stub)) !== ''
+    else if (disclosure.passedIn(sent).length > 0) for (const text of await publicWrites(stub)) disclosure.published.push(text)
   }
 
   private inTurn<T>(call: () => Promise<T>): Promise<T> {

@@ -33,7 +33,11 @@ export class Disclosure {
   readonly published: (string | Uint8Array)[] = []
   /** False where the call needs no search: if it declares that it publishes, or is refused for any private read. */
   tracksRecords = false
+  /** The JSON of the call's argument. */
+  argument = ''
   private secrets: Secrets | undefined
+  /** The JSON of the secrets that the caller or a callee has reported. */
+  private readonly adopted = new Set<string>()
 
   add(value: unknown, source: string): void {
     this.secrets ??= new Secrets()
@@ -41,12 +45,25 @@ export class Disclosure {
   }
 
   /** Returns the secrets in the argument or result of a call between contracts, which the other side must go on guarding. */
-  passedIn(json: string): Secret[] {
-    return [...(this.secrets?.within(json) ?? [])]
+  passedIn(place: unknown): Secret[] {
+    return this.secrets === undefined ? [] : [...this.secretsIn(place)]
+  }
+
+  /** A single value that the argument has too is a guess or a coincidence. To refuse it would tell the caller a stored secret. */
+  private secretsIn(place: unknown): IteratorObject<Secret, undefined> {
+    let guesses: Set<string> | undefined
+    return this.secrets!.within(place).filter(([json]) => {
+      if (!this.hasRead || !json.startsWith('"') || this.adopted.has(json)) return true
+      guesses ??= new Set(this.secrets!.within(this.argument).map(([each]) => each))
+      return !guesses.has(json)
+    })
   }
 
   adopt(secrets: readonly Secret[]): void {
-    if (this.tracksRecords) for (const [json, source] of secrets) this.add(parseJson(json), source)
+    for (const [json, source] of this.tracksRecords ? secrets : []) {
+      this.add(parseJson(json), source)
+      this.adopted.add(json)
+    }
   }
 
   /**
@@ -62,7 +79,7 @@ export class Disclosure {
     const isQuery = !writes && this.hasRead && result !== ''
     if (this.secrets === undefined) return isQuery
     const refuseIn = (place: string, value: unknown): void => {
-      const [, source] = this.secrets!.within(value).next().value ?? []
+      const [, source] = this.secretsIn(value).next().value ?? []
       if (source === undefined) return
       const advice = 'keep it in transient data and private tables, or declare `publishes: true` on the function'
       throw new Error(`${place} contains ${source}, which the block would show to every organization; ${advice}`)
@@ -73,12 +90,12 @@ export class Disclosure {
     )
     refuseIn('a public value', [...effects.written().values()])
     refuseIn(
-      'a value or an event of the stub',
+      'what the stub or a callee writes',
       this.published.map((each) => (typeof each === 'string' ? each : textOf(each))),
     )
     // The block has neither the argument nor the result of a callee.
     if (isCalled) return isQuery
-    if (!writes) return isQuery || !this.secrets.within([args, result]).next().done
+    if (!writes) return isQuery || !this.secretsIn([args, result]).next().done
     refuseIn('the argument', args)
     refuseIn('the result', result)
     return false

@@ -102,6 +102,7 @@ async function call(definition: Definition, transaction: Transaction, request: R
     throw refuse([{ path, message: `is not in the schema; remove it, ${advice}` }])
   }
   const { disclosure } = transaction
+  disclosure.argument = texts[0] ?? ''
   disclosure.tracksRecords = !called.publishes && (!called.readOnly || transaction.isCalled)
   if (request.secrets) disclosure.adopt(parseJson(request.secrets) as Secret[])
   const transient: Record<string, unknown> = {}

@@ -45,6 +45,11 @@ export async function untypedReads(stub: Stub): Promise<string> {
   return (await ask<string>(stub, 'untyped reads')) ?? ''
 }
 
+/** Asks for the keys and values that this call's callees have written to the public state. */
+export async function publicWrites(stub: Stub): Promise<string[]> {
+  return (await ask<string[]>(stub, 'public writes')) ?? []
+}
+
 /** Asks a replay for the private value that the transaction has written, which has the salt. */
 export function replayedValue(stub: Stub, key: string, collection: string): Promise<string | undefined> {
   return ask(stub, `replayed ${collection} ${key}`)

@@ -10,6 +10,10 @@ export type Secret = readonly [json: string, source: string]
 const MAX_SHAPES = 32
 /** A list or a single value whose JSON is shorter, such as `"open"` or `[1]`, equals public values by coincidence. */
 const MIN_JSON_CHARS = 8
+/** So does a word, such as `"accepted"`. */
+const WORD = /^"[a-z_-]{1,16}"$/i
+/** Each text of a search is searched for each of these. Further ones are found only as a whole value. */
+const MAX_TEXTS = 32
 
 /**
  * The private records and transient objects that a call has seen. It finds only whole ones. Comparing single fields would refuse
@@ -24,12 +28,18 @@ export class Secrets {
   /** How deeply those are nested. Values of one depth cannot contain each other, so comparing only them takes linear time. */
   private readonly depths = new Set<number>()
 
+  /** By its JSON, how each such secret reads within a longer text. Digits would be found in any long number. */
+  private readonly texts = new Map<string, string>()
+
   /** Adds a value of any type, and the objects within a list. */
   add(value: unknown, source: string): void {
     const json = isObject(value) ? '' : (jsonOf(value) ?? '')
-    if (json.length >= MIN_JSON_CHARS) {
+    if (json.length >= MIN_JSON_CHARS && !WORD.test(json)) {
       this.others.set(json, source)
-      this.depths.add(depthOf(value, new Map()))
+      const depth = depthOf(value, new Map())
+      this.depths.add(depth)
+      const text = typeof value === 'string' || (Array.isArray(value) && depth === 1) ? String(value) : ''
+      if (text.length > MIN_JSON_CHARS && /\D/.test(text) && this.texts.size < MAX_TEXTS) this.texts.set(json, text)
     }
     this.addObjects(value, source)
   }
@@ -54,6 +64,7 @@ export class Secrets {
       const whole = mayEqual ? jsonOf(value) : ''
       if (this.others.has(whole)) yield [whole, this.others.get(whole)!]
       if (typeof value === 'string') {
+        for (const [json, text] of this.texts) if (json !== whole && value.includes(text)) yield [json, this.others.get(json)!]
         for (const json of jsonIn(value, '{}')) values.add(json)
         if (this.others.size > 0) for (const json of jsonIn(value, '[]')) values.add(json)
       }

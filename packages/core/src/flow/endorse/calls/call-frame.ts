@@ -39,7 +39,7 @@ export class CallFrame {
   private valueDigests: string[] | undefined
   private own: PendingWrites | undefined
   /** The writes of the calls that this invocation has made, once they have succeeded. */
-  private ofCallees: PendingWrites | undefined
+  ofCallees: PendingWrites | undefined
 
   constructor(chaincode: string, caller?: CallFrame, otherChannel?: string) {
     this.chaincode = chaincode

@@ -28,8 +28,8 @@ export interface PeerFacts {
 }
 
 /**
- * Answers `join`, `join read-only`, `untyped reads`, `share TABLE`, `replayed COLLECTION KEY`, or `exists COLLECTION KEY` with an empty name for the public
- * state. The answer has the ID of the running transaction, which no committed history can have.
+ * Answers `join`, `join read-only`, `untyped reads`, `public writes`, `share TABLE`, `replayed COLLECTION KEY`, or `exists COLLECTION KEY`
+ * with an empty name for the public state. The answer has the ID of the running transaction, which no committed history can have.
  *
  * @throws ChaincodeError CHAINCODE_BAD_KEY for another question
  */
@@ -47,6 +47,7 @@ async function answerTo(question: string, { frame, state, facts }: Questioner): 
     return { caller: frame.callerName, hasEarlierWrites, hasWholeHistory, hasReadPrivateData, predatesSalts }
   }
   if (question === 'untyped reads') return frame.untypedReads()
+  if (question === 'public writes') return frame.ofCallees?.publicTexts() ?? []
   if (question.startsWith('share ')) {
     frame.share(question.slice('share '.length))
     return facts.mspId

@@ -60,6 +60,12 @@ export class PendingWrites {
       }
   }
 
+  /** Returns the keys and values that were written to the public state of any chaincode. */
+  publicTexts(): string[] {
+    const spaces = [...this.chaincodes.values()].flatMap((each) => each.get(undefined) ?? [])
+    return spaces.flatMap(({ values }) => [...values].flatMap(([key, { value }]) => [key, Buffer.from(value).toString()]))
+  }
+
   applyTo(set: Pick<ReadWriteSetBuilder, 'write' | 'writePrivate' | 'writeMetadata'>): void {
     for (const [chaincode, spaces] of this.chaincodes)
       for (const [collection, { values, metadata }] of spaces) {
