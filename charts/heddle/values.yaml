@@ -18,8 +18,9 @@ public: {}
 pod:
   annotations: {}
   labels: {}
+  # A busy peer with two chaincodes needs this much. Add 100Mi for each further chaincode, which is a process in the peer's pod.
   resources:
-    requests: { cpu: 100m, memory: 256Mi }
+    requests: { cpu: 100m, memory: 512Mi }
   # Keeps nodes of one role apart: required, preferred or none.
   antiAffinity: preferred
   topologyKey: kubernetes.io/hostname
