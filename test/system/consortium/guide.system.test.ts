@@ -179,5 +179,5 @@ async function assertNothingLost(): Promise<string> {
     )
     assert.equal(state.has('stolen'), false)
   }
-  return `${load.acknowledged.length} acknowledged, ${load.failures} failed`
+  return `${load.acknowledged.length} acknowledged, ${load.failures.length} failed`
 }

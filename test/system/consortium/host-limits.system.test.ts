@@ -126,6 +126,8 @@ step("both commit while a client leaks connections, Buyer's log is not read and 
   // This is enough for LevelDB to open new files.
   await writeMegabytes(4)
   await load.progress()
+  // Buyer's client has the identity of the one that leaks, so the node closes its connection too.
+  assert.deepEqual(load.failures, [])
 
   // Its peer and its orderer must connect to Buyer's again.
   assert.equal(await nodes.get('seller')!.stop(), 0)
@@ -133,7 +135,15 @@ step("both commit while a client leaks connections, Buyer's log is not read and 
   nodes.set('seller', seller)
   await seller.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
   await load.progress()
-  return `${load.acknowledged.length} transactions committed, and ${load.failures} failed`
+  // The chaincode needs Seller's endorsement, so calls fail until Seller is back.
+  const failures = load.failures.splice(0)
+  assert.deepEqual(
+    failures.filter(({ error }) => error.duty !== 'retry' && error.duty !== 'ask-status'),
+    [],
+  )
+  const kinds = Map.groupBy(failures, ({ mspId, error }) => `${error.code} at ${mspId}`)
+  const counts = Array.from(kinds, ([kind, { length }]) => `${length} ${kind}`).join(', ')
+  return `${load.acknowledged.length} transactions committed; while Seller restarted, ${counts}`
 })
 
 step('the log continues when it is read, and says how many lines it has dropped', async () => {
@@ -150,5 +160,6 @@ step('the log continues when it is read, and says how many lines it has dropped'
 step('a node whose log is full stops on SIGTERM', async () => {
   await writeMegabytes(1)
   await load.stop()
+  assert.deepEqual(load.failures, [])
   assert.equal(await nodes.get('buyer')!.stop(), 0)
 })

@@ -10,6 +10,12 @@ const CALL_TIMEOUT_MS = 60_000
 /** Returns the proposal that writes a new key. The key begins with the client's MSP ID. */
 type Propose = (channel: ChannelClient, key: string, signal: AbortSignal) => Proposal
 
+export interface Failure {
+  /** The organization of the client. */
+  readonly mspId: string
+  readonly error: Error & { readonly code?: string; readonly duty?: string }
+}
+
 /** Calls the guide's contract. The status of each order is its key. */
 const putOrder: Propose = (channel, key, signal) =>
   channel.contract('orders').newProposal('put', { arguments: [JSON.stringify({ id: key, status: key })], signal })
@@ -23,14 +29,13 @@ export class Load {
   /** Every transaction that was submitted, whatever became of it, by its key. */
   readonly submitted = new Map<string, Transaction>()
   /** Transactions that failed or whose outcome stayed unknown, as they do while a migration pauses writes. */
-  failures = 0
+  readonly failures: Failure[] = []
   private readonly counts = new Map<string, number>()
   private readonly clients: NetworkClient[] = []
   private readonly loops: Promise<void>[] = []
   private readonly propose: Propose
   private readonly loopsPerClient: number
   private keys = 0
-  private lastError: unknown
   private isStopped = false
 
   constructor(propose = putOrder, loopsPerClient = 1) {
@@ -51,7 +56,7 @@ export class Load {
     const before = new Map(this.counts)
     await eventually('each client commits again', async () => {
       if ([...before].every(([mspId, count]) => this.counts.get(mspId)! > count + this.loopsPerClient)) return
-      throw this.lastError ?? new Error('no transaction ends')
+      throw this.failures.at(-1)?.error ?? new Error('no transaction ends')
     })
   }
 
@@ -75,8 +80,7 @@ export class Load {
         this.acknowledged.push(key)
         this.counts.set(mspId, this.counts.get(mspId)! + 1)
       } catch (error) {
-        this.failures++
-        this.lastError = error
+        this.failures.push({ mspId, error: error as Failure['error'] })
       }
       await pause(PAUSE_MS)
     }

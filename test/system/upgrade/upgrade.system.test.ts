@@ -155,7 +155,7 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     await load.stop()
     const height = await consortium.settled()
     for (const member of MEMBERS) await checkPeer(member, height)
-    return `${load.acknowledged.length} transactions were acknowledged and ${load.failures} calls failed, in ${height} blocks`
+    return `${load.acknowledged.length} transactions were acknowledged and ${load.failures.length} calls failed, in ${height} blocks`
   })
 
   step('status finds no problem, and the ledgers of the stopped peers verify and are equal', async () => {
