@@ -14,7 +14,11 @@ export async function writeOutput(file: string, content: Uint8Array | string, re
   await writeFile(file, content, { flag: force ? 'w' : 'wx' }).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code === 'EEXIST')
       throw new CommandError('COMMAND_FILE_EXISTS', `${file} already exists`, { path: file }, { cause })
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} cannot be written: ${cause.message}`, { path: file }, { cause })
+    const reason =
+      cause.code === 'ENOENT' || cause.code === 'ENOTDIR'
+        ? `the folder ${dirname(file)} does not exist; create it first`
+        : cause.message
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} cannot be written: ${reason}`, { path: file }, { cause })
   })
 }
 

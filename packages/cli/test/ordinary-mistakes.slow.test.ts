@@ -57,6 +57,24 @@ describe.each([
     ])
   })
 
+  it.each([
+    ['submit qscc GetChainInfo main --endorser NopeMSP', /--endorser: NopeMSP is not an MSP of channel main; .*Org1MSP/],
+    ['chaincode approve shop --endorsement AND(', /--endorsement is not a valid policy/],
+    ["chaincode approve shop --endorsement OR('Nope.peer')", /--endorsement names the MSP 'Nope'/],
+    ['chaincode commit shop --endorsement /Channel/Nope', /--endorsement refers to/],
+    [
+      'dev --chaincode-server shop=localhost:1 --any-ports --folder node_modules/dev --endorsement Nope',
+      /--endorsement is not a valid policy/,
+    ],
+    ['backup --node peer0.org1 -o absent/peer.tar', /the folder absent does not exist/],
+    ['backup --node peer0.org1 -o network.yaml/peer.tar', /the folder network.yaml does not exist/],
+    ['channel fetch config -o absent/config.block', /the folder absent does not exist/],
+  ])('names the argument that is wrong in `%s`', async (line, message) => {
+    const { stderr } = await runCommand(line.split(' '), folder)
+    expect(stderr).toMatch(message)
+    expect(stderr).not.toMatch(/hint:|ENOENT/)
+  })
+
   it("replaces neither another user's certificate nor a file of another kind", async () => {
     const files = () =>
       Promise.all(['shop/signcerts/cert.pem', 'network.yaml'].map((path) => readFile(join(folder, path), 'utf8')))

@@ -16,6 +16,7 @@ import {
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
 import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
+import { blameEndorsement } from '../chaincode/endorsement-option.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { describeServer, selectContract } from '../chaincode/select-contract.ts'
@@ -108,7 +109,7 @@ export function install(file: string, options: JsonClientOptions, output: Output
 export function approve(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const next = await definitionOf(client, name, options, output)
+    const next = await definitionOf(client, name, options, output).catch(blameEndorsement(options))
     const { current } = next
     const own = await ownApprovals(lifecycle, name)
     const isApproved = current?.approvals.get(client.mspId) === true
@@ -146,7 +147,7 @@ export function approve(name: string, options: DefinitionOptions, output: Output
 export function commit(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const definition = await definitionOf(client, name, options, output)
+    const definition = await definitionOf(client, name, options, output).catch(blameEndorsement(options))
     const { current, sequence, changes } = definition
     const isUnchanged = current !== undefined && changes.length === 0
     if (isUnchanged && sequence === current.sequence) return printDefinition(output, options, 'committed', definition, client)
@@ -169,7 +170,7 @@ export function commit(name: string, options: DefinitionOptions, output: Output)
 export function readiness(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const definition = await definitionOf(client, name, options, output)
+    const definition = await definitionOf(client, name, options, output).catch(blameEndorsement(options))
     const approvals = await explainedApprovals(lifecycle, definition, output)
     const organizations = approvals.map(({ mspId, ...rest }) => ({ organization: mspId, ...rest }))
     const { sequence, version } = definition

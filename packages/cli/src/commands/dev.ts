@@ -73,5 +73,8 @@ export function devCommand(program: Command, output: Output): void {
         'heddle dev --chaincode-server basic=127.0.0.1:9999',
       ),
     )
-    .action(async (folders: string[], options: DevOptions) => (await import('../actions/dev.ts')).dev(folders, options, output))
+    .action(async (folders: string[], options: DevOptions) => {
+      const { blameEndorsement } = await import('../chaincode/endorsement-option.ts')
+      await (await import('../actions/dev.ts')).dev(folders, options, output).catch(blameEndorsement(options))
+    })
 }

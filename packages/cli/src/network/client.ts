@@ -1,6 +1,7 @@
 import type { IdentityProvider } from '@heddle/api'
 import { type Signer } from '@heddle/api/identity'
 import { ProposalResponse, SignedProposal } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import {
   CommitError,
   CommitStatusError,
@@ -229,6 +230,9 @@ export async function withCommandErrors<T>(work: () => Promise<T>): Promise<T> {
       const message = `transaction ${transactionId} was sent, but its outcome is unknown: ${error.message}`
       throw new CommandError('COMMAND_OUTCOME_UNKNOWN', message, { transactionId }, { cause: error })
     }
+    // Fabric's status for this mistake is UNAVAILABLE.
+    if (error.code === 'ENDORSE_UNKNOWN_ORGANIZATION')
+      throw new CommandError('COMMAND_BAD_ARGUMENT', `--endorser: ${messageOf(error)}`, { reason: error.code }, { cause: error })
     const failure = error.cause as CallFailure | undefined
     if (typeof failure?.code !== 'number') {
       const code = error.duty === 'retry' ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'

@@ -110,6 +110,11 @@ function refuseExisting(file: string): void {
 /** Gives the file its name only when it is complete and on stable storage. Only its owner can read it. */
 async function writeDurably<T>(file: string, write: (to: Writable) => Promise<T>): Promise<T> {
   refuseExisting(file)
+  // The slash makes it false for a file too.
+  if (!existsSync(`${dirname(file)}/`)) {
+    const message = `${file} cannot be written: the folder ${dirname(file)} does not exist; create it first`
+    throw new BackupError('BACKUP_NOT_POSSIBLE', message, { file })
+  }
   let result: T
   // In a shared folder, another user could put a file or a link at a predictable name.
   const partial = `${file}.${randomUUID()}.partial`
