@@ -13,6 +13,7 @@ export class NodeDisks {
   private readonly stored: SharedBuffers = new WeakMap()
   /** The disk that each node opened last. */
   private readonly opened = new Map<string, SeverableDisk>()
+  private ignoring: Promise<void> | undefined
 
   constructor(folder: string | undefined) {
     this.folder = folder
@@ -44,7 +45,12 @@ export class NodeDisks {
     if (this.folder !== undefined) {
       const { fileDisk } = await import('@heddle/storage/internal/disk/file-disk')
       const { closeToOthers } = await import('@heddle/storage/internal/disk/private-folder')
-      await (await import('@heddle/storage/internal/disk/git-ignore')).ignoreDataFolder(this.folder)
+      const { ignoreDataFolder } = await import('@heddle/storage/internal/disk/git-ignore')
+      this.ignoring ??= ignoreDataFolder(this.folder).catch((error: unknown) => {
+        this.ignoring = undefined
+        throw error
+      })
+      await this.ignoring
       // A folder that was copied, or written by an older release, may be world-readable.
       await closeToOthers(path)
       return fileDisk(path)
