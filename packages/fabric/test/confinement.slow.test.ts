@@ -65,7 +65,7 @@ const FILES = {
   'project/staging.json': '{ "organizations": ["Org1"], "stateDb": "secret" }',
   'project/network.yaml': `organizations: [Org1]
 storage: { folder: ./any name }
-# password: { file: ./src/login }
+externalChaincode: { use: never-loaded, options: { password: { file: ./src/login } } }
 chaincodes: { module: { module: ./src/contract.js }, project: { project: . } }`,
   // A member of a workspace, and a package in pnpm's layout, which reads a file of its own.
   'member/package.json': '{ "name": "member", "type": "module", "main": "index.ts" }',

@@ -3,6 +3,7 @@ import Module from 'node:module'
 import { join } from 'node:path'
 import process from 'node:process'
 import type { Duplex } from 'node:stream'
+import { messageOf, writeLogLine } from '@heddle/api/utilities'
 import { FileServer } from './file-server.ts'
 import { type NodePaths, ReadPolicy, realPathOf } from './read-policy.ts'
 
@@ -38,9 +39,12 @@ export interface Confinement {
  * modules and their files from the peer, which decides by their real paths.
  */
 export function confine({ launcher, module, tools = [], project, ownsProject }: ConfinedProgram, node: NodePaths): Confinement {
-  const policy = new ReadPolicy(node)
-  policy.addPackage(realPathOf(module), project && realPathOf(project))
-  for (const tool of tools) policy.addPackage(realPathOf(tool))
+  const serve = async (socket: Duplex): Promise<void> => {
+    const policy = await ReadPolicy.of(node)
+    policy.addPackage(realPathOf(module), project && realPathOf(project))
+    for (const tool of tools) policy.addPackage(realPathOf(tool))
+    await new FileServer(policy).serve(socket)
+  }
   return {
     args: [
       '--permission',
@@ -54,7 +58,12 @@ export function confine({ launcher, module, tools = [], project, ownsProject }: 
       ...['--input-type=module', '--import=data:text/javascript,await import(process.env.HEDDLE_BOOT)', '-', launcher.href],
     ],
     env: { HEDDLE_BOOT: bootUrl() },
-    serve: (socket) => void new FileServer(policy).serve(socket.on('error', () => {})),
+    serve: (socket) =>
+      void serve(socket.on('error', () => {})).catch((error: unknown) => {
+        // Without a policy the process gets no file, and so fails to load.
+        writeLogLine(`cannot tell which files ${module} may read: ${messageOf(error)}`)
+        socket.destroy()
+      }),
   }
 }
 

@@ -1,9 +1,8 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { constants, gunzipSync } from 'node:zlib'
 import type { PluginContext } from '@heddle/api'
-import { isKeyFile, isNetworkFile, isSecretName, secretsNamedIn } from './secret-files.ts'
+import { isKeyFile, isNetworkFile, isSecretName, secretsNamedIn, startOfFile } from './secret-files.ts'
 
 const CODE = /\.[cm]?[jt]s$/
 /** Packages import these, or load them with their code. */
@@ -44,9 +43,13 @@ export class ReadPolicy {
   /** The folders within `packages` whose files of any type are readable. */
   private readonly open = new Set<string>()
 
-  constructor({ configuration, folder }: NodePaths) {
+  static async of(node: NodePaths): Promise<ReadPolicy> {
+    return new ReadPolicy(node, node.configuration === undefined ? [] : await secretsNamedIn(node.configuration))
+  }
+
+  private constructor({ configuration, folder }: NodePaths, secrets: readonly string[]) {
     this.configuration = configuration && realPathOf(configuration)
-    this.secrets = configuration === undefined ? [] : secretsNamedIn(configuration).map(realPathOf)
+    this.secrets = secrets.map(realPathOf)
     const data = folder !== undefined && basename(dirname(folder)) === 'nodes' ? [dirname(dirname(folder))] : []
     this.dataFolders = (folder === undefined ? [] : [folder, ...data]).map(realPathOf)
   }
@@ -91,7 +94,7 @@ export class ReadPolicy {
     if (CODE.test(path) || basename(path) === 'package.json') return undefined
     if (isNetworkFile(path, content)) return 'it configures a network'
     if (isKeyFile(path, content)) return 'it holds a private key'
-    return isTarArchive(content) ? 'it may be a backup' : undefined
+    return startOfFile(content).toString('latin1', 257, 262) === 'ustar' ? 'it may be a backup' : undefined
   }
 
   private holdsNetwork(folder: string): boolean {
@@ -116,16 +119,6 @@ function isPartOfDataFolder(path: string): boolean {
   if (!['nodes', 'organizations'].includes(basename(path))) return false
   const marks = ['public/ordering.json', 'organizations/peerOrganizations', 'organizations/ordererOrganizations']
   return marks.some((mark) => existsSync(join(path, '..', mark)))
-}
-
-function isTarArchive(content: Buffer): boolean {
-  let start = content.subarray(0, 4096)
-  try {
-    if (start[0] === 0x1f && start[1] === 0x8b) start = gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH })
-  } catch {
-    return false
-  }
-  return start.toString('latin1', 257, 262) === 'ustar'
 }
 
 /** Returns the folders that contain a path, the nearest first. */

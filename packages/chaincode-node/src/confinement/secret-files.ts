@@ -3,6 +3,9 @@
 import { createPrivateKey } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
+import process from 'node:process'
+import { constants, gunzipSync } from 'node:zlib'
+import { expandText } from '@heddle/api/internal/config/variables'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
 import { decodeText } from '@heddle/api/utilities'
 
@@ -30,7 +33,7 @@ const SOURCE = /\.([cm]?[jt]sx?|map|md|go|java|kt)$/
 export function isNetworkFile(path: string, content: Buffer): boolean {
   if (NETWORK_FILE_NAME.test(basename(path))) return true
   if (!/\.(ya?ml|json)\b[^/\\]*$/i.test(path) || /\.(map|[cm]?[jt]s)$/.test(path)) return false
-  const keys = topLevelKeys(asciiOf(content))
+  const keys = topLevelKeys(textIn(content))
   return keys.includes('organizations') && NETWORK_KEYS.some((key) => keys.includes(key))
 }
 
@@ -40,11 +43,23 @@ export function isSecretName(name: string): boolean {
 }
 
 /** Returns the paths of the passwords and tokens that a network file names, each as `file: PATH`. */
-export function secretsNamedIn(networkFile: string): string[] {
+export async function secretsNamedIn(networkFile: string): Promise<string[]> {
   if (!/\.(ya?ml|json)$/i.test(networkFile) || !existsSync(networkFile)) return []
-  const text = decodeText(readFileSync(networkFile), { fatal: false })
-  const paths = text.matchAll(/\bfile["']?[ \t]*:(?!\/\/)[ \t]*(?:"([^"\n]+)"|'([^'\n]+)'|([^,}#\r\n]+))/g)
-  return Array.from(paths, ([, ...forms]) => resolve(dirname(networkFile), forms.join('').trim()))
+  const { isAlias, isScalar, parseDocument, visit } = await import('yaml')
+  // Unlike the value of a document, its tree is also there if the file has an error, as it may while somebody edits it.
+  const document = parseDocument(decodeText(readFileSync(networkFile), { fatal: false }))
+  const textOf = (node: unknown): string | undefined => {
+    const target = isAlias(node) ? node.resolve(document) : node
+    return isScalar(target) && typeof target.value === 'string' ? target.value : undefined
+  }
+  const paths: string[] = []
+  visit(document, {
+    Pair(_, { key, value }) {
+      const path = textOf(key) === 'file' ? textOf(value) : undefined
+      if (path !== undefined) paths.push(expandText(path, process.env, () => {}))
+    },
+  })
+  return paths.map((path) => resolve(dirname(networkFile), path))
 }
 
 /** Reads JSON, and the keys of YAML without parsing it. In flow style, those of every level count. */
@@ -60,8 +75,8 @@ function topLevelKeys(text: string): string[] {
 /** Whether a file has a private key: as PEM, also within JSON, YAML or a bundle of certificates, as a JWK, as DER, or in a PKCS #12 store. */
 export function isKeyFile(path: string, content: Buffer): boolean {
   if (/\.(p12|pfx)$/i.test(path) || content.includes(ENCODED_KEY)) return true
-  if (SOURCE.test(path)) return /^\s*-----BEGIN/.test(asciiOf(content.subarray(0, 64))) && hasPrivateKey(asciiOf(content))
-  const text = asciiOf(content)
+  if (SOURCE.test(path)) return /^\s*-----BEGIN/.test(textIn(content.subarray(0, 64))) && hasPrivateKey(textIn(content))
+  const text = textIn(content)
   return (
     hasPrivateKey(text) ||
     JWK_FIELDS.every((field) => field.test(text)) ||
@@ -79,7 +94,17 @@ function isDerKey(key: Buffer): boolean {
   })
 }
 
-/** Returns the ASCII characters of a file, also from UTF-16 and without a byte order mark. */
-function asciiOf(content: Buffer): string {
-  return content.toString('latin1').replace(/[\0\x80-\xff]+/g, '')
+/** Returns the first part of a file, expanded if it is compressed with gzip. */
+export function startOfFile(content: Buffer): Buffer {
+  const start = content.subarray(0, 4096)
+  try {
+    return start[0] === 0x1f ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start
+  } catch {
+    return start
+  }
+}
+
+/** Dropping U+0000 reveals UTF-16 that was appended to another text, as PowerShell's `>>` does. */
+function textIn(content: Buffer): string {
+  return decodeText(content, { fatal: false }).replaceAll('\0', '')
 }

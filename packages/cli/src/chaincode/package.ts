@@ -67,7 +67,8 @@ export async function packageFolder(
   files.sort((a, b) => compareUtf8(slashed(a.path), slashed(b.path)))
   const entries: TarEntry[] = []
   const secrets: string[] = []
-  const named = foldersWith('network.yaml', resolve(folder)).flatMap((each) => secretsNamedIn(join(each, 'network.yaml')))
+  const networkFiles = foldersWith('network.yaml', resolve(folder)).map((each) => join(each, 'network.yaml'))
+  const named = (await Promise.all(networkFiles.map(secretsNamedIn))).flat()
   let bytes = 0
   for (const { path, name } of files) {
     const content = await readFile(path)

@@ -1,7 +1,6 @@
 // Recognizes, by their content, the files that other commands leave in a project and that do not belong in its package.
 import { basename } from 'node:path'
-import { constants, gunzipSync } from 'node:zlib'
-import { isKeyFile, isSecretName } from '@heddle/chaincode-node'
+import { isKeyFile, isSecretName, startOfFile } from '@heddle/chaincode-node'
 import { isBackup } from '@heddle/sdk/host'
 
 /** The start of a peer's file of private data. */
@@ -16,22 +15,12 @@ export function secretIn(path: string, content: Buffer, named: readonly string[]
   if (isKeyFile(path, content)) return 'a private key'
   if (named.includes(path)) return 'a secret of the network file'
   if (isSecretName(basename(path))) return 'a password, by its name'
-  if (isBackup(startOf(content))) return "a node's backup"
+  if (isBackup(startOfFile(content))) return "a node's backup"
   return content.includes(PRIVATE_DATA) ? "a peer's private data" : undefined
 }
 
 /** Whether a file is a chaincode package. A tar archive starts with the name of its first entry. */
 export function isPackage(content: Buffer): boolean {
-  const start = startOf(content)
+  const start = startOfFile(content)
   return start.indexOf('metadata.json\0') === 0 && start.includes('code.tar.gz\0')
-}
-
-/** Returns the first part of a file, expanded if it is compressed with gzip. */
-function startOf(content: Buffer): Buffer {
-  const start = content.subarray(0, 4096)
-  try {
-    return gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH })
-  } catch {
-    return start
-  }
 }
