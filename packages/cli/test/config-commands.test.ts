@@ -76,11 +76,48 @@ it('`config check` redacts inline secrets but shows references to secrets', asyn
   const kafka = JSON.stringify(fileURLToPath(import.meta.resolve('@heddle/consensus-kafka')))
   const sasl = (password: string) => `sasl: { mechanism: PLAIN, username: alice, password: ${password} }`
   const text = (password: string) =>
-    `organizations: [Org1]\nordering: { use: ${kafka}, options: { brokers: ['a:1'], ${sasl(password)} } }\n`
+    `organizations: [Org1]\nordering: { use: ${kafka}, options: { brokers: ['localhost:1'], ${sasl(password)} } }\n`
   for (const json of [false, true]) {
     const printed = await checkConfig(await file(text('wonderland')), json, silent)
     expect(printed).toContain('alice')
     expect(printed).not.toContain('wonderland')
     expect(await checkConfig(await file(text('{ env: KAFKA_PASSWORD }')), json, silent)).toContain('KAFKA_PASSWORD')
   }
+})
+
+const SEED = 'seed: x\nstorage: memory'
+const kafka = (options: string) => `ordering: { use: kafka, options: { ${options} } }`
+const rest = (options: string) => `peerServices: { api: { use: rest, options: { ${options} } } }`
+
+it.each([
+  ['stateDb: { use: postgres, options: { url: "postgres://db/x", password: { env: UNSET } } }', 'tls: false'],
+  ['stateDbByPeer: { peer0.org1: { use: couchdb, options: { url: "http://db:5984" } } }', 'tls: false'],
+  ['stateDb: { use: couchdb, options: { url: "postgres://localhost" } }', 'url must have the form'],
+  [kafka('brokers: ["broker:9092"], sasl: { mechanism: PLAIN, username: a, password: { env: UNSET } }'), 'tls: false'],
+  [kafka('brokers: ["localhost:9092"], replicationFactor: 2'), 'minInsyncReplicas'],
+  ['ordering: { use: raft, options: { heartbeat: 900, electionTimeout: 500 } }', 'must be below electionTimeout'],
+  ['orderers: 4\nordering: { use: bft, options: { heartbeat: 900, roundTimeout: 1000 } }', 'at most a third'],
+  [`${SEED}\ndissemination: { use: gossip, options: { listen: [/ip4/192.0.2.1/tcp/1] } }`, "'seed'"],
+  [rest('host: 192.0.2.1, tokens: [{ identity: client, env: UNSET }]'), 'plain text'],
+  [rest('port: 0'), 'set tokens'],
+  ['peerServices: { ui: { use: explorer, options: { host: 192.0.2.1 } } }', 'needs tokens'],
+  ['storage: memory\nservices: { peer0.org1: "192.0.2.1:7051" }', 'tls: false'],
+  ['storage: { folder: data }\nservices: { peer0.org1: { address: "localhost:7051", tls: false } }', 'always uses TLS'],
+  ['storage: memory\nservices: { peer0.org1: { address: "localhost:7051", mutualTls: true } }', 'needs a folder'],
+  [
+    'storage: memory\nservices: { orderer0.orderer: { address: "localhost:7050", admin: "192.0.2.1:7053" } }',
+    'could remove channels',
+  ],
+  ['chaincodes: { shop: { server: { address: "shop:9999" } } }', 'tls: false'],
+  ['chaincodes: { shop: { server: { listen: { peer0.org1: "192.0.2.1:7052" } } } }', 'anyone register'],
+  ['chaincodes: { shop: { module: ./shop.js, runtime: { use: worker, options: { nope: 1 } } } }', 'nope is unknown'],
+])('`config check` refuses what `up` would: %s', async (text, problem) => {
+  await expect(checkConfig(await file(`organizations: [Org1]\n${text}\n`), false, silent)).rejects.toThrow(problem)
+})
+
+it('`config check` only warns about a secret that this machine lacks', async () => {
+  const output: string[] = []
+  const stateDb = 'stateDb: { use: postgres, options: { url: "postgres://db/x", tls: false, password: { file: absent } } }'
+  await checkConfig(await file(`organizations: [Org1, Org2]\n${stateDb}\n`), false, (line) => output.push(line))
+  expect(output).toEqual([expect.stringMatching(/password: .*absent cannot be read/)])
 })

@@ -31,6 +31,7 @@ export const bft = definePlugin<'ordering', BftOptions>({
   options: bftOptionsSchema,
   nodeFolders: () => [VOTES_FOLDER],
   genesisMetadata: (_, options) => bftMetadata(options),
+  check: (_, options) => void bftMetadata(options),
   create: (_, options) =>
     orderingFromQuorum<Step, Lock>({
       ...options,

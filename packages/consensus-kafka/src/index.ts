@@ -6,6 +6,7 @@ import {
   type PluginContext,
   resolveBatching,
 } from '@heddle/consensus-kit'
+import { settingsOf } from './cluster/settings.ts'
 import { embeddedLogs } from './embedded/embedded-logs.ts'
 import { KafkaError } from './errors.ts'
 import { type KafkaOptions, optionsSchema } from './options.ts'
@@ -41,6 +42,10 @@ export const kafka = definePlugin<'ordering', KafkaOptions>({
   provides: 'ordering',
   capabilities: { consensusType: 'kafka', faultModel: 'crash', simulable: false, nodes: { min: 1 }, externalLog: true },
   options: optionsSchema,
+  check({ node, base }, options) {
+    const cluster = clusterOptions(options)
+    if (cluster !== undefined) settingsOf(cluster, node, base)
+  },
   create: async (context, options) => {
     const { requests, timeouts } = options
     const batching = resolveBatching(options)
@@ -60,19 +65,24 @@ export const kafka = definePlugin<'ordering', KafkaOptions>({
 export default kafka
 
 async function logs(context: PluginContext, options: KafkaOptions): Promise<OrderedLogProvider> {
-  const given = options.brokers === undefined ? fromEnvironment() : { brokers: options.brokers }
-  if (given.brokers.length === 0) {
-    const unsupported = CLUSTER_OPTIONS.filter((name) => options[name] !== undefined)
-    if (unsupported.length === 0) return embeddedLogs(context, {}, options.topics)
-    throw new KafkaError(
-      'KAFKA_OPTIONS_WRONG',
-      `${unsupported.join(', ')}: not supported by the embedded log; set the brokers option or HEDDLE_KAFKA_BROKERS`,
-      { options: unsupported },
-    )
-  }
+  const cluster = clusterOptions(options)
+  if (cluster === undefined) return embeddedLogs(context, {}, options.topics)
   // The Kafka client is loaded only when brokers are configured.
   const { kafkaLogs } = await import('./cluster/kafka-logs.ts')
-  return kafkaLogs(context, { ...given, ...options, brokers: given.brokers })
+  return kafkaLogs(context, cluster)
+}
+
+/** Returns the options with their brokers, or undefined if they select the embedded log. */
+function clusterOptions(options: KafkaOptions): (KafkaOptions & { readonly brokers: readonly string[] }) | undefined {
+  const given = options.brokers === undefined ? fromEnvironment() : { brokers: options.brokers }
+  if (given.brokers.length > 0) return { ...given, ...options, brokers: given.brokers }
+  const unsupported = CLUSTER_OPTIONS.filter((name) => options[name] !== undefined)
+  if (unsupported.length === 0) return undefined
+  throw new KafkaError(
+    'KAFKA_OPTIONS_WRONG',
+    `${unsupported.join(', ')}: not supported by the embedded log; set the brokers option or HEDDLE_KAFKA_BROKERS`,
+    { options: unsupported, missing: 'HEDDLE_KAFKA_BROKERS' },
+  )
 }
 
 function fromEnvironment(): KafkaOptions & { readonly brokers: readonly string[] } {

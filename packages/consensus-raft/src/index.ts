@@ -34,6 +34,7 @@ export const raft = definePlugin<'ordering', RaftOptions>({
   capabilities: { consensusType: 'etcdraft', faultModel: 'crash', simulable: true, nodes: { min: 1 }, addsLearners: true },
   options: optionsSchema,
   nodeFolders: () => [FOLDER],
+  check: (_, options) => void resolveOptions(options),
   create: (context, options) => createConsenter(context, options),
   genesisMetadata(nodes, options) {
     const { electionTimeout, heartbeat, maxInflightBlocks, snapshotInterval } = resolveOptions(options)

@@ -1,6 +1,6 @@
 import { definePlugin, type PluginContext } from '@heddle/api/service'
 import type { PluginFactory } from '@heddle/api/utilities'
-import { httpService, SERVER_OPTIONS, type ServerOptions } from '@heddle/rest'
+import { checkServer, httpService, SERVER_OPTIONS, type ServerOptions } from '@heddle/rest'
 import { serveExplorer } from './server.ts'
 
 /** Serves the explorer on a peer. The URL is in the peer's status. */
@@ -9,6 +9,7 @@ export const explorer: PluginFactory<'service', ServerOptions> = definePlugin({
   provides: 'service',
   capabilities: {},
   options: SERVER_OPTIONS,
+  check: checkServer,
   create: (context: PluginContext, options: ServerOptions) =>
     httpService(context, (peer, report) =>
       serveExplorer({ peer }, { ...options, base: context.base, seeded: context.seeded, report }),

@@ -5,6 +5,7 @@ import { isRenewalDue, newKeyFor, presentedCertificate } from '@heddle/identity-
 import { type Network, NetworkError } from '@heddle/sdk'
 import { advertisedHosts, formatAddress, hostOf, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/sdk/host'
 import { ServiceError } from './errors.ts'
+import { checkAdminAccess } from './participation/admin-access.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
 import { CertificateFiles } from './tls/certificate-files.ts'
 import type { ServerTls } from './tls/listener-tls.ts'
@@ -30,12 +31,8 @@ export async function serveConfigured(
   for (const { name, mspId } of [...network.peers, ...network.orderers]) {
     const service = serviceOf(name)
     if (service === undefined) continue
-    checkTls(service, certificates !== undefined)
+    checkService(service, network.config)
     if (certificates !== undefined) listeners.set(name, await ServiceCertificate.open(network, certificates, service, mspId))
-    else if (service.mutualTls)
-      throw new ServiceError('SERVICE_BAD_CERTIFICATE', `${name}: mutual TLS needs a folder for keys; set storage.folder`, {
-        node: name,
-      })
   }
   const services = await serveFabric(network, {
     ...options,
@@ -69,7 +66,16 @@ export async function serveConfigured(
   return services
 }
 
-function checkTls({ name: node, address, listen, tls }: Service, hasCertificates: boolean): void {
+/**
+ * Refuses what {@link serveConfigured} refuses in the configuration of a node's services, without starting them.
+ *
+ * @throws ServiceError SERVICE_BAD_CERTIFICATE, SERVICE_OPEN_TO_ALL
+ */
+export function checkService(
+  { name: node, address, listen, tls, mutualTls, admin }: Service,
+  { folder }: Network['config'],
+): void {
+  const hasCertificates = folder !== undefined
   // Connection profiles and the commands expect TLS from every node that has a certificate.
   if (hasCertificates && tls === false)
     throw new ServiceError(
@@ -82,6 +88,10 @@ function checkTls({ name: node, address, listen, tls }: Service, hasCertificates
   const problem = plainTextProblem(listen.host, hasCertificates || tls, 'set storage.folder, where certificates are kept', allow)
   if (problem !== undefined)
     throw new ServiceError('SERVICE_OPEN_TO_ALL', `services.${node}: ${problem}`, { address: formatAddress(listen) })
+  if (hasCertificates) return
+  if (mutualTls)
+    throw new ServiceError('SERVICE_BAD_CERTIFICATE', `${node}: mutual TLS needs a folder for keys; set storage.folder`, { node })
+  if (admin !== undefined) checkAdminAccess(admin.listen)
 }
 
 /** One member's malformed TLS root must not keep the listener from accepting the others. */

@@ -18,13 +18,17 @@ export const gossip = definePlugin<'dissemination', GossipOptions>({
   capabilities: {},
   options: optionsSchema,
   nodeFolders: () => [GOSSIP_FOLDER],
-  create({ node, environment, peers, seeded }, given) {
-    const options = resolveOptions(given, node, peers)
-    const exposed = options.listen?.find((address) => !/^\/(memory|ip4\/127(\.\d+){3}|ip6\/::1)\//.test(address))
+  check({ node, peers, seeded }, given) {
+    const exposed = resolveOptions(given, node, peers).listen?.find(
+      (address) => !/^\/(memory|ip4\/127(\.\d+){3}|ip6\/::1)\//.test(address),
+    )
     if (seeded === true && exposed !== undefined) {
       const message = `listen has ${exposed}, but 'seed' produces keys that anyone can compute; use a loopback address`
       throw new GossipError('GOSSIP_BAD_OPTIONS', message, { option: 'listen', address: exposed })
     }
+  },
+  create({ node, environment, peers }, given) {
+    const options = resolveOptions(given, node, peers)
     return new GossipDissemination({
       node,
       environment,

@@ -4,7 +4,7 @@ import type { PeerServiceHost } from '@heddle/sdk'
 import { addRoutes } from './api.ts'
 import { RestError } from './errors.ts'
 import { SERVER_OPTIONS, type ServerOptions } from './options.ts'
-import { authenticatorOf, type HttpServer, startServer } from './server.ts'
+import { authenticatorOf, checkServer, type HttpServer, startServer } from './server.ts'
 
 const DEFAULT_PORT = 7080
 
@@ -14,14 +14,17 @@ export const rest: PluginFactory<'service', ServerOptions> = definePlugin({
   provides: 'service',
   capabilities: {},
   options: SERVER_OPTIONS,
+  check(context, options: ServerOptions) {
+    if (options.tokens === undefined && options.anonymous === undefined)
+      throw new RestError(
+        'REST_BAD_OPTIONS',
+        'set tokens, or for local development `anonymous: client`, to say which identity requests act as',
+      )
+    checkServer(context, options)
+  },
   create: (context: PluginContext, options: ServerOptions) =>
     httpService(context, async (host, report) => {
-      const authenticate = await authenticatorOf(host, options, context.base)
-      if (authenticate === undefined)
-        throw new RestError(
-          'REST_BAD_OPTIONS',
-          'set tokens, or for local development `anonymous: client`, to say which identity requests act as',
-        )
+      const authenticate = (await authenticatorOf(host, options, context.base))!
       return startServer(options, {
         defaultPort: DEFAULT_PORT,
         base: context.base,

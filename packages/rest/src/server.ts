@@ -114,10 +114,24 @@ export async function authenticatorOf(
   { tokens, anonymous }: ServerOptions,
   base: string | undefined,
 ): Promise<Authenticator | undefined> {
-  if (tokens !== undefined && anonymous !== undefined) throw new RestError('REST_BAD_OPTIONS', 'give either tokens or anonymous')
+  checkCredentials({ tokens, anonymous })
   if (tokens !== undefined) return bearerTokens(peer, tokens, base)
   const caller = anonymous === undefined ? undefined : await callerFor(peer, anonymous, base)
   return caller && (() => caller)
+}
+
+function checkCredentials({ tokens, anonymous }: { readonly tokens?: unknown; readonly anonymous?: unknown }): void {
+  if (tokens !== undefined && anonymous !== undefined) throw new RestError('REST_BAD_OPTIONS', 'give either tokens or anonymous')
+}
+
+/**
+ * The `check` of a service plugin that starts a server with these options.
+ *
+ * @throws RestError REST_BAD_OPTIONS
+ */
+export function checkServer({ seeded = false }: { readonly seeded?: boolean }, options: ServerOptions): void {
+  checkCredentials(options)
+  checkExposure(options, seeded, false)
 }
 
 function checkExposure(

@@ -9,11 +9,16 @@ export const couchdb = definePlugin<'stateDb', StateServerOptions>({
   provides: 'stateDb',
   capabilities: RemoteStateDB.capabilities,
   options: stateServerSchema,
+  check: ({ base }, options) => void serverOf(options, base),
   async create(context, options) {
-    // With TLS options, a plain URL is a mistake that would expose the password.
-    const server = resolveStateServer(options, options.tls ? ['https:'] : ['http:', 'https:'], context.base)
+    const server = serverOf(options, context.base)
     return new CouchProvider(new CouchClient(server), await StateOwner.of(context, server.prefix))
   },
 })
 
 export default couchdb
+
+function serverOf(options: StateServerOptions, base: string | undefined) {
+  // With TLS options, a plain URL is a mistake that would expose the password.
+  return resolveStateServer(options, options.tls ? ['https:'] : ['http:', 'https:'], base)
+}

@@ -136,6 +136,12 @@ export interface Plugin<K extends PluginKind = PluginKind, O = unknown> {
   readonly api: number
   readonly capabilities: PluginKinds[K]['capabilities']
   readonly options?: OptionsSchema
+  /**
+   * Throws a HeddleError for options that the schema accepts but `create` cannot use, such as plain text beyond loopback. It runs before
+   * `create`, and in `heddle config check` for each node that would have the plugin. It may read files and variables, but must not write or
+   * connect. If the error has `data.missing`, which names a file or variable that this machine lacks, the command only warns.
+   */
+  check?(context: Pick<PluginContext, 'node' | 'peers' | 'base' | 'seeded'>, options: O): void
   /** @param wrapped the product of the plugin that `wraps` selects */
   create(context: PluginContext, options: O, wrapped?: PluginKinds[K]['product']): Awaitable<PluginKinds[K]['product']>
   /**

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import type { ConnectionOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { decodePem, decodeText } from '../files/text.ts'
-import { messageOf } from '../model/errors.ts'
+import { type ErrorData, messageOf } from '../model/errors.ts'
 
 /** A password or token: the text itself, or the file or environment variable that contains it. */
 export type Secret = string | { readonly file: string } | { readonly env: string }
@@ -51,13 +51,13 @@ export const tlsSchema = {
 /** Resolves the options with which a plugin connects to a server, which may refer to files and environment variables. */
 export class ConnectionOptionReader {
   private readonly base: string | undefined
-  private readonly invalid: (message: string) => Error
+  private readonly invalid: (message: string, data?: ErrorData) => Error
 
   /**
    * @param base `PluginContext.base`
-   * @param invalid creates the error for an option that is wrong or cannot be read
+   * @param invalid creates the error for an option that is wrong or cannot be read. `data.missing` names the file or variable in that case.
    */
-  constructor(base: string | undefined, invalid: (message: string) => Error) {
+  constructor(base: string | undefined, invalid: (message: string, data?: ErrorData) => Error) {
     this.base = base
     this.invalid = invalid
   }
@@ -71,7 +71,8 @@ export class ConnectionOptionReader {
       if (typeof given === 'string') return given
       if ('file' in given) return this.read(given.file, option, decodeText).replace(/\r?\n$/, '')
       const value = process.env[given.env]
-      if (value === undefined) throw this.invalid(`${option}: the environment variable ${given.env} is not set`)
+      if (value === undefined)
+        throw this.invalid(`${option}: the environment variable ${given.env} is not set`, { missing: given.env })
       return value
     }
     get()
@@ -100,7 +101,7 @@ export class ConnectionOptionReader {
     try {
       return decode(readFileSync(file))
     } catch (error) {
-      throw this.invalid(`${option}: ${file} cannot be read: ${messageOf(error)}`)
+      throw this.invalid(`${option}: ${file} cannot be read: ${messageOf(error)}`, { missing: file })
     }
   }
 }

@@ -1,4 +1,6 @@
+import { HeddleError } from '@heddle/api'
 import type { PluginKind } from '@heddle/api/utilities'
+import { checkService } from '@heddle/fabric'
 import { loadPlugin, type NetworkConfig, PluginError } from '@heddle/sdk'
 import { chaincodeModule, DEFAULTS, editorSchema, loadPlugins, type SchemaPlugin } from '@heddle/sdk/host'
 import type { LoadedPlugin } from '@heddle/sdk/types'
@@ -53,16 +55,16 @@ export async function configSchema(file: string | undefined): Promise<string> {
 /**
  * Checks a file and its plugins, and returns the resolved configuration.
  *
- * @param warn receives warnings about missing chaincode, which may not be written yet or may exist only on the peers'
- * machines
+ * @param warn receives warnings about missing chaincode and secrets, which may not be written yet or may exist only on the nodes' machines
  */
 export async function checkConfig(file: string, json: boolean, warn: (line: string) => void): Promise<string> {
   const config = await loadNetwork(file)
   const names: string[] = []
   for (const slot of slotsOf(config)) names.push(`${slot.padEnd(16)}  ${(await pluginOf(config, slot)).name}\n`)
   // Checks the plugins in combination and against the number of nodes.
-  const { services } = await loadPlugins(config)
-  for (const { name, plugin } of services) names.push(`${`service ${name}`.padEnd(16)}  ${plugin.name}\n`)
+  const plugins = await loadPlugins(config)
+  await checkNodes(config, plugins, warn)
+  for (const { name, plugin } of plugins.services) names.push(`${`service ${name}`.padEnd(16)}  ${plugin.name}\n`)
   for (const { name, module } of config.chaincodes) {
     if (module === undefined) continue
     await chaincodeModule(name, module, config.base).catch(({ message }) => warn(`no peer can start here: ${message}`))
@@ -70,6 +72,39 @@ export async function checkConfig(file: string, json: boolean, warn: (line: stri
   const plain = JSON.parse(JSON.stringify(config, redact)) as object
   if (json) return `${JSON.stringify(plain, undefined, 2)}\n`
   return `${names.join('')}\n${stringify(plain)}`
+}
+
+/** Refuses what each node would refuse at its start, before it connects anywhere. */
+async function checkNodes(
+  config: NetworkConfig,
+  plugins: Awaited<ReturnType<typeof loadPlugins>>,
+  warn: (line: string) => void,
+): Promise<void> {
+  const { base, seed, chaincodes, externalChaincode, processChaincode } = config
+  const chosen = [
+    ...chaincodes.map(({ runtime }) => runtime),
+    chaincodes.some(({ server }) => server !== undefined) ? externalChaincode : undefined,
+    chaincodes.some(({ project }) => project !== undefined) ? processChaincode : undefined,
+  ]
+  const runtimes = await Promise.all(chosen.flatMap((each) => (each ? loadPlugin('chaincodeRuntime', each, base) : [])))
+  const warnings = new Set<string>()
+  const check = (node: string, own: readonly Pick<LoadedPlugin, 'check'>[], peers: readonly string[] = []): void => {
+    for (const plugin of [plugins.identity, plugins.blockStore, plugins.transport, ...own])
+      try {
+        plugin?.check({ node, peers, seeded: seed !== undefined, ...(base !== undefined && { base }) })
+      } catch (error) {
+        if (!(error instanceof HeddleError) || error.data.missing === undefined) throw error
+        warnings.add(`not every node can start here: ${error.message}`)
+      }
+  }
+  for (const node of config.orderers.flatMap(({ nodes }) => nodes)) check(node, [plugins.ordering])
+  for (const { peers } of config.organizations)
+    for (const node of peers) {
+      const services = plugins.services.flatMap((each) => (each.peers?.includes(node) === false ? [] : each.plugin))
+      check(node, [plugins.stateDbOf(node), plugins.dissemination, plugins.chaincodeRuntime, ...runtimes, ...services], peers)
+    }
+  for (const service of config.services) checkService(service, config)
+  for (const warning of warnings) warn(warning)
 }
 
 /** Redacts secrets, because the output may end up in logs and tickets. */

@@ -41,8 +41,11 @@ export function settingsOf(
       { minInsyncReplicas, replicationFactor, allowSingleBroker },
     )
   }
-  const reader = new ConnectionOptionReader(base, (message) => new KafkaError('KAFKA_OPTIONS_WRONG', message))
-  const settings = {
+  // This comes before the secrets, whose absence would hide it on a machine that only checks the configuration.
+  const security = { tls: options.tls ? {} : undefined, allowsPlainText: options.tls === false }
+  for (const broker of options.brokers) checkBroker(broker.replace(/:\d+$/, ''), security)
+  const reader = new ConnectionOptionReader(base, (message, data) => new KafkaError('KAFKA_OPTIONS_WRONG', message, data))
+  return {
     brokers: options.brokers,
     clientId: options.clientId ?? `heddle-${node}`,
     topicPrefix: options.topicPrefix ?? 'heddle.',
@@ -53,17 +56,15 @@ export function settingsOf(
     allowSingleBroker,
     compression: options.compression ?? 'none',
     tls: reader.tls(options.tls),
-    allowsPlainText: options.tls === false,
+    allowsPlainText: security.allowsPlainText,
     sasl: saslOf(options.sasl, reader),
     timeouts: { connect: 5_000, request: 15_000, poll: 5_000, start: 60_000, ...timeouts },
     fetchBytes: requests?.fetchBytes ?? 4 * 1024 * 1024,
   }
-  for (const broker of options.brokers) checkBroker(broker.replace(/:\d+$/, ''), settings)
-  return settings
 }
 
 /** @throws KafkaError KAFKA_OPTIONS_WRONG if the broker would be reached in plain text that the options do not allow */
-export function checkBroker(host: string, { tls, allowsPlainText }: Settings): void {
+export function checkBroker(host: string, { tls, allowsPlainText }: Pick<Settings, 'tls' | 'allowsPlainText'>): void {
   const problem = plainTextProblem(host, allowsPlainText ? false : tls, 'set tls in the options of ordering')
   if (problem !== undefined) throw new KafkaError('KAFKA_OPTIONS_WRONG', `the Kafka broker ${problem}`)
 }

@@ -6,9 +6,9 @@ import type { Logger } from '@heddle/api/utilities'
 import { type AllowedSites, ConnectionLimit, foreignSite, hostsOfListener } from '@heddle/api/utilities'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
 import type { Orderer } from '@heddle/sdk'
-import { isLoopbackAddress } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
+import { checkAdminAccess } from './admin-access.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'
 import { participation } from './participation-api.ts'
 
@@ -95,12 +95,7 @@ export class AdminServer {
   static async listen(options: AdminServerOptions): Promise<AdminServer> {
     const { host, port, tls } = options
     const address = `${host}:${port}`
-    if (tls?.clientAuthorities === undefined && (tls !== undefined || !isLoopbackAddress(host)))
-      throw new ServiceError(
-        'SERVICE_OPEN_TO_ALL',
-        `anyone who can reach ${address} could remove channels; configure TLS with client CAs, or use a loopback address in plain text`,
-        { address },
-      )
+    checkAdminAccess({ host, port }, tls)
     const admin = new AdminServer(options)
     await new Promise<void>((resolve, reject) => {
       admin.server.once('error', reject)

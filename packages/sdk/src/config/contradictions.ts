@@ -2,7 +2,7 @@
 
 import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { suggestion } from '@heddle/api/internal/config/nearest'
-import { formatAddress, parseAddress } from '@heddle/api/internal/model/address'
+import { formatAddress, isLoopbackAddress, parseAddress } from '@heddle/api/internal/model/address'
 import { plainTextProblem } from '@heddle/api/internal/model/plain-text'
 import { isElementName } from '@heddle/core/internal/channel/config/names'
 import type {
@@ -74,6 +74,14 @@ export function sourceProblems(each: ChaincodeConfig): Problem[] {
 function serverProblems({ address, listen, tls }: ChaincodeServerConfig, path: readonly string[]): Problem[] {
   if ((address === undefined) === (listen === undefined))
     return [{ path: [...path], message: "needs either 'address', to connect to the server, or 'listen', to wait for it" }]
+  const exposed = tls ? undefined : Object.values(listen ?? {}).find((each) => !isLoopbackAddress(parseAddress(each).host))
+  if (exposed !== undefined)
+    return [
+      {
+        path: [...path, 'listen'],
+        message: `lets anyone register chaincode at ${exposed} in plain text; set 'tls' or use a loopback address`,
+      },
+    ]
   if (!tls)
     return (typeof address === 'string' ? [address] : Object.values(address ?? {})).flatMap((each) => {
       const allow = typeof address === 'string' ? `server: { address: '${each}', tls: false }` : undefined

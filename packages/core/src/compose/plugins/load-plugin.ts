@@ -21,6 +21,8 @@ export interface LoadedPlugin<K extends PluginKind = PluginKind> {
   readonly options: unknown
   /** See `Plugin.nodeFolders`. */
   nodeFolders(): readonly string[]
+  /** See `Plugin.check`. `create` includes it. */
+  check(context: Parameters<NonNullable<Plugin['check']>>[0]): void
   create(context: PluginContext): Promise<PluginKinds[K]['product']>
 }
 
@@ -51,9 +53,14 @@ export async function loadFromCatalog<K extends PluginKind>(
     options,
     plugin,
     nodeFolders: () => [...(plugin.nodeFolders?.(options as never) ?? []), ...(wrapped?.nodeFolders() ?? [])],
+    check(context) {
+      wrapped?.check(context)
+      plugin.check?.(context, options as never)
+    },
     async create(context) {
       const inner = await wrapped?.create(context)
       const product = await pluginStep(plugin, context, async () => {
+        plugin.check?.(context, options as never)
         const created = await plugin.create(context, options as never, inner)
         // A plugin in plain JavaScript may lack a method.
         const missing = missingMethod(PLUGIN_KINDS[kind].product, created)

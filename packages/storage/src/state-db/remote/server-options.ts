@@ -3,6 +3,7 @@ import type { ConnectionOptions } from 'node:tls'
 import { StateError } from '@heddle/api/state-db'
 import {
   ConnectionOptionReader,
+  type ErrorData,
   plainTextProblem,
   type Secret,
   secretSchema,
@@ -76,7 +77,7 @@ export interface StateServer {
  * @throws StateError STATE_DB_OPTIONS_WRONG
  */
 export function resolveStateServer(options: StateServerOptions, protocols: readonly string[], base?: string): StateServer {
-  const invalid = (message: string) => new StateError('STATE_DB_OPTIONS_WRONG', `stateDb: ${message}`)
+  const invalid = (message: string, data?: ErrorData) => new StateError('STATE_DB_OPTIONS_WRONG', `stateDb: ${message}`, data)
   const reader = new ConnectionOptionReader(base, invalid)
   // The message does not quote the URL, which may contain a password.
   const url = URL.parse(reader.secret(options.url, 'url')())
