@@ -84,6 +84,9 @@ When a call fails, Heddle throws a \`HeddleError\`. Its \`message\` is for peopl
 - \`duty\` says [what the caller should do](#duties), such as \`retry\`.
 - \`data\` has the details, such as the ID of the transaction.
 
+A message can quote a chaincode or another node, so its control characters are escaped, as in \`\\u001b\`, and it is safe to print. Line ends and tabs stay. \`data\` and
+\`toJSON()\` have the exact text.
+
 Related codes share a class, such as \`EndorseError\`. You can test for a class with \`instanceof\`, even if your project has several copies of Heddle.
 
 ## Errors that an application must handle

@@ -1,6 +1,6 @@
 import process from 'node:process'
+import { escapeControls } from '@heddle/api/terminal'
 import { CommandError } from './errors.ts'
-import { harmless } from './output.ts'
 
 /**
  * Asks the user unless `--yes` was given.
@@ -17,7 +17,7 @@ export async function confirm({ yes, json }: { readonly yes?: true; readonly jso
   const { createInterface } = await import('node:readline/promises')
   const lines = createInterface({ input: process.stdin, output: process.stderr })
   try {
-    const answer = await lines.question(`${harmless(question)} [y/N] `)
+    const answer = await lines.question(`${escapeControls(question)} [y/N] `)
     if (!/^y(es)?$/i.test(answer.trim())) throw new CommandError('COMMAND_NOT_CONFIRMED', 'nothing was sent')
   } finally {
     lines.close()

@@ -1,4 +1,5 @@
 import process from 'node:process'
+import { escapeControls } from '@heddle/api/terminal'
 import { ignoreOutputErrors, onBrokenPipe } from './exit.ts'
 import { SIGNAL_DEBOUNCE_MS } from './limits.ts'
 
@@ -20,25 +21,16 @@ let logs: { readonly stdout: Log; readonly stderr: Log } | undefined
 export const terminal: Output = {
   print(text) {
     if (logs !== undefined) logs.stdout.write(Buffer.from(text).toString())
-    else process.stdout.write(process.stdout.isTTY ? harmless(Buffer.from(text).toString()) : text)
+    else process.stdout.write(process.stdout.isTTY ? escapeControls(Buffer.from(text).toString()) : text)
   },
   json: (value) => terminal.print(`${JSON.stringify(value)}\n`),
-  log: (line) => void (logs?.stderr ?? process.stderr).write(harmless(`heddle: ${line}\n`)),
+  log: (line) => void (logs?.stderr ?? process.stderr).write(escapeControls(`heddle: ${line}\n`)),
 }
 
 /** Makes all further output a log, so that nodes keep running while nothing reads it. */
 export function outputAsLog(stdout: Log, stderr: Log): void {
   logs = { stdout, stderr }
   ignoreOutputErrors()
-}
-
-/**
- * Escapes the characters that control a terminal or reorder its text, except line ends and tabs, in a way that keeps the value of JSON.
- * The log of a node has the same rule, but this module must load without the other packages.
- */
-export function harmless(text: string): string {
-  const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
-  return text.replace(/(?!\t|\r?\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, escaped)
 }
 
 /** Resolves when the user interrupts the command or its output pipe is closed. A second signal ends the process immediately. */

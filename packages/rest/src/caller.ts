@@ -1,6 +1,6 @@
 import type { Identity } from '@heddle/api/identity'
 import { sha256Hex } from '@heddle/api/model'
-import { anonymous, type Tenant } from '@heddle/api/utilities'
+import { anonymous, messageOf, type Tenant } from '@heddle/api/utilities'
 import { type ClientIdentity } from '@heddle/client'
 import { type Gateway, HeddleError, type PeerHost } from '@heddle/sdk'
 import {
@@ -88,7 +88,7 @@ export class MemberCaller implements Caller {
       if (!(cause instanceof HeddleError)) throw cause
       throw new RestError(
         'REST_FORBIDDEN',
-        `the caller is not a member of channel ${config.channel}: ${cause.message}`,
+        `the caller is not a member of channel ${config.channel}: ${messageOf(cause)}`,
         {},
         { cause },
       )

@@ -55,7 +55,7 @@ const BY_DUTY: Readonly<Record<Duty, number>> = {
 }
 
 export function problemOf(error: HeddleError, status = statusOf(error)): Problem {
-  const { code, duty, message } = error
+  const { code, duty, message } = error.toJSON()
   const { transactionId, blockNumber, details, conflict } = error.data
   return { title: STATUS_CODES[status]!, status, detail: message, code, duty, transactionId, blockNumber, details, conflict }
 }

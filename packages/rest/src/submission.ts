@@ -1,5 +1,5 @@
 import { CommitStatusRequest, SignedCommitStatusRequest, sha256Hex } from '@heddle/api/model'
-import { KeyedMutex } from '@heddle/api/utilities'
+import { KeyedMutex, messageOf } from '@heddle/api/utilities'
 import { type CallOptions } from '@heddle/client'
 import { recordedIn, SERVER, type SubmitServer } from '@heddle/client/protocol'
 import { type Gateway, GatewayError, type LedgerReader } from '@heddle/sdk'
@@ -65,7 +65,7 @@ export class IdempotentSubmitter {
     } catch (cause) {
       if (!(cause instanceof GatewayError)) throw cause
       if (cause.code === 'IDEMPOTENCY_KEY_REUSED')
-        throw new RestError('REST_IDEMPOTENCY_KEY_REUSED', cause.message, cause.data, { cause })
+        throw new RestError('REST_IDEMPOTENCY_KEY_REUSED', messageOf(cause), cause.data, { cause })
       if (cause.code !== 'TRANSACTION_ALREADY_COMMITTED') throw cause
       const { transactionId, blockNumber } = cause.data as { transactionId: string; blockNumber?: number }
       if (blockNumber === undefined) throw cause.cause

@@ -3,7 +3,8 @@ import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { escapeControls, LogStream } from './log-stream.ts'
+import { escapeControls } from '../model/escape-controls.ts'
+import { LogStream } from './log-stream.ts'
 
 /** A log on a pipe that is read only on demand. */
 function pipedLog() {

@@ -1,12 +1,15 @@
 import { constants, fstatSync, openSync, writeSync } from 'node:fs'
 // Imported rather than global, so that a test with fake global timers keeps its log.
 import { setTimeout } from 'node:timers'
+import { escapeControls } from '../model/escape-controls.ts'
 
 /** The output that waits for a slow reader. Further lines are dropped. */
 const MAX_QUEUED_BYTES = 1 << 20
 const RETRY_MS = 20
 /** How long an exiting process waits for the reader to take its last lines. */
 const EXIT_WAIT_MS = 1_000
+// biome-ignore lint/suspicious/noControlCharactersInRegex: a color begins with the escape character
+const COLOR = /\u001b\[[\d;]*m/g
 
 /**
  * Standard output or standard error as a log, which never blocks or ends the process. A line is written at once if possible, so that the
@@ -24,9 +27,9 @@ export class LogStream {
   /** @param open returns a descriptor whose writes do not block */
   constructor(private readonly open: () => number) {}
 
-  /** Writes whole lines, with control characters escaped. */
+  /** Writes whole lines, without colors and with other control characters escaped. */
   write(text: string): void {
-    const bytes = Buffer.from(escapeControls(text))
+    const bytes = Buffer.from(escapeControls(text.replace(COLOR, '')))
     if (this.queuedBytes + bytes.length > MAX_QUEUED_BYTES) this.flush()
     if (this.queuedBytes > 0 && this.queuedBytes + bytes.length > MAX_QUEUED_BYTES) this.drop(bytes)
     else this.enqueue(bytes)
@@ -85,17 +88,6 @@ export class LogStream {
       this.flush()
     }, RETRY_MS).unref()
   }
-}
-
-/**
- * Removes colors, and escapes all other characters that control a terminal or reorder its text, except line ends and tabs. The escapes are
- * those of JSON, so a line of JSON keeps its value.
- */
-export function escapeControls(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: a color begins with the escape character
-  return text.replace(/\u001b\[[\d;]*m|(?!\t|\r?\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, (found) =>
-    found.length > 1 ? '' : `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  )
 }
 
 /**

@@ -1,4 +1,5 @@
 import './source-frames.ts'
+import { escapeControls } from './escape-controls.ts'
 
 /**
  * What the receiver of an error should do about it.
@@ -23,12 +24,19 @@ export interface ErrorEntry {
 export type ErrorData = Readonly<Record<string, unknown>>
 
 const BRAND = Symbol.for('@heddle/core/1/error')
+/** The message before it was escaped. Only an error whose message had control characters has it. */
+const EXACT_MESSAGE = Symbol.for('@heddle/core/1/exact-message')
+/** Node prints about this many of an error's causes, and a chain may be circular. */
+const MAX_CAUSES = 8
 
 /**
  * The base class of every error that Heddle throws deliberately.
  *
  * `instanceof` works across copies of this package, because classes recognize their instances by brand and not by
  * prototype.
+ *
+ * A message may quote a chaincode, the ledger or another node, so `message` and `stack` have their control characters escaped and are safe
+ * to print. `data`, `toJSON` and {@link messageOf} have the exact text.
  */
 export class HeddleError extends Error {
   /** The names of this class and its base classes, by which `instanceof` recognizes an error. */
@@ -40,7 +48,9 @@ export class HeddleError extends Error {
   readonly [BRAND]: readonly string[]
 
   constructor(code: string, duty: Duty, message: string, data: ErrorData = {}, options?: ErrorOptions) {
-    super(message, options)
+    super(escapeControls(String(message)), options)
+    keepExact(this, message)
+    escapeCauses(this)
     this.code = code
     this.duty = duty
     this.data = data
@@ -64,8 +74,29 @@ export class HeddleError extends Error {
 
   /** Returns the plain form for logs and `--json` output. */
   toJSON(): { code: string; duty: Duty; message: string; data: ErrorData } {
-    return { code: this.code, duty: this.duty, message: this.message, data: this.data }
+    return { code: this.code, duty: this.duty, message: messageOf(this), data: this.data }
   }
+}
+
+function keepExact(error: Error, value: string): void {
+  if (value !== error.message) Object.defineProperty(error, EXACT_MESSAGE, { value: String(value), configurable: true })
+}
+
+/** Node prints the stack of each cause with an error. The message of a cause stays as it is, because its owner may still send it. */
+function escapeCauses({ cause }: Error): void {
+  try {
+    for (let depth = 0; cause instanceof Error && depth < MAX_CAUSES; depth++, cause = cause.cause)
+      // Reading a stack formats it, which is slow.
+      if (escapeControls(cause.message) !== cause.message) cause.stack &&= escapeControls(cause.stack)
+  } catch {
+    // What a chaincode has thrown may be frozen, or have getters that throw.
+  }
+}
+
+/** Replaces the message of an error, which is escaped as by the constructor. */
+export function setMessage(error: HeddleError, message: string): void {
+  error.message = escapeControls(message)
+  keepExact(error, message)
 }
 
 /** Whether an error reports a passing failure: its duty is `retry` or `ask-status`. */
@@ -81,9 +112,15 @@ export function isVerdict(thrown: unknown): thrown is HeddleError {
   return thrown instanceof HeddleError && thrown.code !== 'PLUGIN_FAILED' && !isTransient(thrown)
 }
 
-/** Returns the message of a thrown value, which need not be an Error. */
+/**
+ * Returns the exact message of a thrown value, which need not be an Error. Use it for text that goes to another process or into another
+ * HeddleError. To print a HeddleError, use its `message`, in which control characters are escaped.
+ */
 export function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown)
+  if (!(thrown instanceof Error)) return String(thrown)
+  const exact = (thrown as { [EXACT_MESSAGE]?: string })[EXACT_MESSAGE]
+  // Any code can assign another message.
+  return exact !== undefined && escapeControls(exact) === thrown.message ? exact : thrown.message
 }
 
 // Shared by all copies of this module in a process, so that a code means the same everywhere.

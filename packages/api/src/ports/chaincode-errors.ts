@@ -1,9 +1,70 @@
-import { errorFamily } from '../model/errors.ts'
+import { type ErrorData, errorFamily } from '../model/errors.ts'
 
-/**
- * Chaincode errors. Endorsement fails with those in the first group. The stub throws those in the second group to the
- * chaincode; if the chaincode does not catch them, they become a response with status 500.
- */
+/** The stub throws these to the chaincode. If the chaincode does not catch one, it becomes a response with status 500. */
+const STUB_ERRORS = {
+  CHAINCODE_BAD_KEY: {
+    duty: 'fix-input',
+    meaning: 'A key, or a component of a composite key, is empty, is too long, or contains a forbidden character.',
+  },
+  CHAINCODE_BAD_ARGUMENT: {
+    duty: 'fix-input',
+    meaning: 'A stub method was called with an argument of the wrong type or out of range.',
+  },
+  CHAINCODE_VALUE_TOO_LARGE: { duty: 'fix-input', meaning: 'A value, metadata entry or event exceeds the size limit.' },
+  CHAINCODE_RESULTS_TOO_LARGE: { duty: 'fix-input', meaning: 'The reads and writes of a transaction exceed the limit.' },
+  CHAINCODE_READS_TOO_LARGE: {
+    duty: 'fix-input',
+    meaning: 'A transaction reads more than `limits.readBytes`, or one call returns more than `limits.responseBytes`.',
+  },
+  CHAINCODE_QUERY_TOO_LARGE: {
+    duty: 'fix-input',
+    meaning: 'A query returned more results than the limit allows. Use pagination.',
+  },
+  CHAINCODE_TOO_MANY_QUERIES: {
+    duty: 'fix-chaincode',
+    meaning: 'An invocation has more open queries than the limit allows. Close the iterators.',
+  },
+  CHAINCODE_UNKNOWN_QUERY: { duty: 'fix-chaincode', meaning: 'The chaincode read from a query that is closed or exhausted.' },
+  CHAINCODE_BAD_BOOKMARK: { duty: 'fix-input', meaning: 'A bookmark is outside the range of its query.' },
+  CHAINCODE_PAGED_QUERY_AND_WRITE: {
+    duty: 'fix-chaincode',
+    meaning:
+      'A transaction both writes and runs a paginated query. Paginated queries are allowed only in read-only transactions.',
+  },
+  CHAINCODE_QUERY_NOT_SUPPORTED: {
+    duty: 'fix-config',
+    meaning: 'The state database of this peer does not support rich queries.',
+  },
+  CHAINCODE_HISTORY_NOT_SUPPORTED: { duty: 'fix-config', meaning: 'This peer does not store key history.' },
+  PRIVATE_DATA_UNKNOWN_COLLECTION: {
+    duty: 'fix-config',
+    meaning:
+      "The collection is not in the chaincode's definition, and is not the implicit collection of an organization of the channel.",
+  },
+  PRIVATE_DATA_NOT_ALLOWED: {
+    duty: 'fix-chaincode',
+    meaning:
+      'Chaincode used private data during initialization, or purged a key on a channel without the application capability V2_5.',
+  },
+  PRIVATE_DATA_QUERY_AND_WRITE: {
+    duty: 'fix-chaincode',
+    meaning:
+      'A transaction both writes and runs a range or rich query on private data. Such queries are allowed only in read-only transactions.',
+  },
+  PRIVATE_DATA_ACCESS_DENIED: {
+    duty: 'fix-input',
+    meaning:
+      "The client is not a member of the collection. To admit other clients, set `memberOnlyRead` or `memberOnlyWrite` to false. For an implicit collection, its owner lists the chaincode in the organization's `sharedImplicitCollections`.",
+  },
+  PRIVATE_DATA_UNAVAILABLE: {
+    duty: 'tell-operator',
+    meaning:
+      'The hash of a private value is committed, but this peer does not have the value: it is not a member of the collection, or has not received the value yet. A range or query fails if the peer lacks any current value of the collection. A gateway tries the other peers of the members.',
+  },
+  CHAINCODE_INVOCATION_ENDED: { duty: 'fix-chaincode', meaning: 'The stub was used after its invocation had ended.' },
+} as const
+
+/** Chaincode errors: those with which an endorsement fails, and those that the stub throws to the chaincode. */
 export class ChaincodeError extends errorFamily('ChaincodeError', {
   CHAINCODE_NOT_DEFINED: {
     duty: 'fix-input',
@@ -84,68 +145,14 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
       'The chaincode process violated the protocol by sending a wrong name, a malformed message, or more than its limits allow. Its connection was closed.',
   },
   CHAINCODE_RUNTIME_STOPPED: { duty: 'retry', meaning: 'The chaincode runtime has been stopped.' },
-
-  CHAINCODE_BAD_KEY: {
-    duty: 'fix-input',
-    meaning: 'A key, or a component of a composite key, is empty, is too long, or contains a forbidden character.',
-  },
-  CHAINCODE_BAD_ARGUMENT: {
-    duty: 'fix-input',
-    meaning: 'A stub method was called with an argument of the wrong type or out of range.',
-  },
-  CHAINCODE_VALUE_TOO_LARGE: { duty: 'fix-input', meaning: 'A value, metadata entry or event exceeds the size limit.' },
-  CHAINCODE_RESULTS_TOO_LARGE: { duty: 'fix-input', meaning: 'The reads and writes of a transaction exceed the limit.' },
-  CHAINCODE_READS_TOO_LARGE: {
-    duty: 'fix-input',
-    meaning: 'A transaction reads more than `limits.readBytes`, or one call returns more than `limits.responseBytes`.',
-  },
-  CHAINCODE_QUERY_TOO_LARGE: {
-    duty: 'fix-input',
-    meaning: 'A query returned more results than the limit allows. Use pagination.',
-  },
-  CHAINCODE_TOO_MANY_QUERIES: {
-    duty: 'fix-chaincode',
-    meaning: 'An invocation has more open queries than the limit allows. Close the iterators.',
-  },
-  CHAINCODE_UNKNOWN_QUERY: { duty: 'fix-chaincode', meaning: 'The chaincode read from a query that is closed or exhausted.' },
-  CHAINCODE_BAD_BOOKMARK: { duty: 'fix-input', meaning: 'A bookmark is outside the range of its query.' },
-  CHAINCODE_PAGED_QUERY_AND_WRITE: {
-    duty: 'fix-chaincode',
-    meaning:
-      'A transaction both writes and runs a paginated query. Paginated queries are allowed only in read-only transactions.',
-  },
-  CHAINCODE_QUERY_NOT_SUPPORTED: {
-    duty: 'fix-config',
-    meaning: 'The state database of this peer does not support rich queries.',
-  },
-  CHAINCODE_HISTORY_NOT_SUPPORTED: { duty: 'fix-config', meaning: 'This peer does not store key history.' },
-  PRIVATE_DATA_UNKNOWN_COLLECTION: {
-    duty: 'fix-config',
-    meaning:
-      "The collection is not in the chaincode's definition, and is not the implicit collection of an organization of the channel.",
-  },
-  PRIVATE_DATA_NOT_ALLOWED: {
-    duty: 'fix-chaincode',
-    meaning:
-      'Chaincode used private data during initialization, or purged a key on a channel without the application capability V2_5.',
-  },
-  PRIVATE_DATA_QUERY_AND_WRITE: {
-    duty: 'fix-chaincode',
-    meaning:
-      'A transaction both writes and runs a range or rich query on private data. Such queries are allowed only in read-only transactions.',
-  },
-  PRIVATE_DATA_ACCESS_DENIED: {
-    duty: 'fix-input',
-    meaning:
-      "The client is not a member of the collection. To admit other clients, set `memberOnlyRead` or `memberOnlyWrite` to false. For an implicit collection, its owner lists the chaincode in the organization's `sharedImplicitCollections`.",
-  },
-  PRIVATE_DATA_UNAVAILABLE: {
-    duty: 'tell-operator',
-    meaning:
-      'The hash of a private value is committed, but this peer does not have the value: it is not a member of the collection, or has not received the value yet. A range or query fails if the peer lacks any current value of the collection. A gateway tries the other peers of the members.',
-  },
-  CHAINCODE_INVOCATION_ENDED: { duty: 'fix-chaincode', meaning: 'The stub was used after its invocation had ended.' },
-}) {}
+  ...STUB_ERRORS,
+}) {
+  constructor(code: ChaincodeError['code'], message: string, data?: ErrorData, options?: ErrorOptions) {
+    super(code, message, data, options)
+    // Chaincode can write the message of an error that it catches into a block, so that text must stay exact.
+    if (code in STUB_ERRORS) this.message = message
+  }
+}
 
 /** The error for the bystanders of a crash. It omits the cause, which may contain another caller's data. */
 export function interrupted(chaincode: string): ChaincodeError {

@@ -1,4 +1,4 @@
-import { type Duty, type ErrorData, errorCatalog, HeddleError } from '../model/errors.ts'
+import { type Duty, type ErrorData, errorCatalog, HeddleError, messageOf } from '../model/errors.ts'
 import { TransportError } from './transport-errors.ts'
 
 /** Maximum size of an encoded error, which fits in one chunk. A larger error is abridged or loses its data. */
@@ -15,7 +15,7 @@ export function encodeError(error: unknown): Buffer {
     return Buffer.from(JSON.stringify({ message: String(message).slice(0, MAX_ERROR_MESSAGE_LENGTH) }))
   }
   const { code, duty, data } = error
-  const message = error.message.slice(0, MAX_ERROR_MESSAGE_LENGTH)
+  const message = messageOf(error).slice(0, MAX_ERROR_MESSAGE_LENGTH)
   try {
     const whole = Buffer.from(JSON.stringify({ code, duty, message, data }, plain))
     if (whole.length <= MAX_ERROR_BYTES) return whole

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { messageOf } from '@heddle/api/utilities'
 import {
   CaError,
   type CertificateContent,
@@ -235,7 +236,7 @@ function readRequest(body: Fields, keyType: string | undefined): CertificationRe
     return readSigningRequest(pem, undefined, keyType)
   } catch (error) {
     if (!(error instanceof CaError)) throw error
-    throw new Failure(400, Code.BAD_CSR, `CSR: ${error.message}`)
+    throw new Failure(400, Code.BAD_CSR, `CSR: ${messageOf(error)}`)
   }
 }
 
@@ -244,7 +245,7 @@ function issue({ keys }: Authority, request: CertificationRequest, content: Cert
     return keys.certify(request, content)
   } catch (error) {
     if (!(error instanceof CaError)) throw error
-    throw new Failure(500, Code.UNKNOWN, `Certificate signing failure: ${error.message}`)
+    throw new Failure(500, Code.UNKNOWN, `Certificate signing failure: ${messageOf(error)}`)
   }
 }
 

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { messageOf } from '@heddle/api/utilities'
 import { Code, Failure, forbidden } from '../failure.ts'
 import { QueueFullError } from '../identity/secret.ts'
 import { MAX_ATTRIBUTE_BYTES, MAX_ID_LENGTH, MAX_SECRET_LENGTH } from '../limits.ts'
@@ -51,7 +52,7 @@ export async function registerIdentity(
     if (refusal !== undefined) throw forbidden(Code.REGISTER_ATTRIBUTE, refusal)
   } catch (error) {
     if (!(error instanceof Failure)) throw error
-    throw forbidden(Code.REGISTRATION, `registration of '${id}' by '${caller.identity.id}' failed: ${error.message}`)
+    throw forbidden(Code.REGISTRATION, `registration of '${id}' by '${caller.identity.id}' failed: ${messageOf(error)}`)
   }
   const maxEnrollments = enrollmentsOf(request.maxEnrollments, context)
   checkIsFree(context, id)

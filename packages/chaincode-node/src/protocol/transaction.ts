@@ -1,4 +1,5 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { messageOf } from '@heddle/api/internal/model/errors'
 import { ChaincodeError } from '@heddle/api/internal/ports/chaincode-errors'
 import { ChaincodeMessage, ChaincodeMessageType, Response } from '@heddle/api/model'
 import { handleLedgerRequest, type RequestContext } from './ledger-request.ts'
@@ -110,7 +111,7 @@ export class Transaction {
       return
     }
     const { txId } = this.context
-    this.say(ChaincodeMessageType.ERROR, Buffer.from(`${typeName(type)} failed: transaction ID: ${txId}: ${messageOf(error)}`))
+    this.say(ChaincodeMessageType.ERROR, Buffer.from(`${typeName(type)} failed: transaction ID: ${txId}: ${errorText(error)}`))
   }
 
   private say(type: number, payload: Uint8Array): void {
@@ -159,8 +160,8 @@ export class Transaction {
   }
 }
 
-function messageOf(error: unknown): string {
+function errorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   // An error that crossed a process boundary has its code, but not its class.
-  return 'code' in error ? `${error.code}: ${error.message}` : error.message
+  return 'code' in error ? `${error.code}: ${messageOf(error)}` : messageOf(error)
 }

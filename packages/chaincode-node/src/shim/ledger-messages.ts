@@ -18,14 +18,16 @@ export interface PlainError {
 /** Converts an error to plain data. Only a ChaincodeError or a refusal of the input keeps its code and data. */
 export function plainError(error: unknown): PlainError {
   const isKept = error instanceof ChaincodeError || (error instanceof HeddleError && error.duty === 'fix-input')
-  if (isKept) return { code: error.code, message: error.message, data: error.data }
+  if (isKept) return { code: error.code, message: messageOf(error), data: error.data }
   const message = messageOf(error)
   return { code: undefined, message, data: undefined }
 }
 
 export function restoredError({ code, message, data }: PlainError): Error {
   if (code === undefined) return new Error(message)
-  if (errorCatalog.get(code)?.family !== 'ChaincodeError') return new HeddleError(code, 'fix-input', message, data)
+  // Chaincode gets the exact message; see ChaincodeError.
+  if (errorCatalog.get(code)?.family !== 'ChaincodeError')
+    return Object.assign(new HeddleError(code, 'fix-input', message, data), { message })
   return new ChaincodeError(code as ChaincodeError['code'], message, data)
 }
 

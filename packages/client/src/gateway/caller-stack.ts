@@ -1,5 +1,6 @@
-import { HeddleError } from '@heddle/api/internal/model/errors'
+import { HeddleError, messageOf, setMessage } from '@heddle/api/internal/model/errors'
 import { formatTrace, type Trace } from '@heddle/api/internal/model/trace'
+import { escapeControls } from '@heddle/api/terminal'
 import { withAdvice } from './advice.ts'
 
 /**
@@ -11,10 +12,14 @@ export function withCallerStack<T>(call: Promise<T>): Promise<T> {
   Error.captureStackTrace?.(site, withCallerStack)
   return call.catch((error: unknown) => {
     if (!(error instanceof HeddleError)) throw error
-    error.message = withAdvice(error.message)
+    setMessage(error, withAdvice(messageOf(error)))
     const { trace } = error.data as { trace?: Trace }
     const frames = String(site.stack).split('\n').slice(1)
-    error.stack = [`${error.name}: ${error.message}`, ...frames, ...(trace === undefined ? [] : [formatTrace(trace)])].join('\n')
+    error.stack = [
+      `${error.name}: ${error.message}`,
+      ...frames,
+      ...(trace === undefined ? [] : [escapeControls(formatTrace(trace))]),
+    ].join('\n')
     throw error
   })
 }

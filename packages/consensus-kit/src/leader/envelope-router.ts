@@ -2,7 +2,7 @@ import { envelopeBytes } from '@heddle/api/internal/ordering/submission'
 import type { Batch, ChannelHost, Ordered, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Timers } from '@heddle/api/utilities'
-import { microtask } from '@heddle/api/utilities'
+import { messageOf, microtask } from '@heddle/api/utilities'
 import type { BatchingOptions } from '../batching/batch-pacer.ts'
 import { uniqueNumber } from '../unique-number.ts'
 import { violation } from '../violation.ts'
@@ -222,7 +222,7 @@ export class EnvelopeRouter {
       submission = this.deps.host.forwarded(bytes, isConfig, configSequence)
     } catch (error) {
       if (!(error instanceof OrderError)) throw error
-      this.receiver.reject(origin, error.code, error.message)
+      this.receiver.reject(origin, error.code, messageOf(error))
       return true
     }
     return this.intake.accept({ submission, isConfig, own: undefined, origin, since: this.now })

@@ -45,7 +45,7 @@ export function explain(error: Error & Pick<ContractError, 'reason'>, encoded: s
   try {
     const sentence = `[${name}] ${SENTENCES[name as keyof BuiltInErrors](data as never, (data as { call?: string }).call ?? call, isPast)}`
     // JSON had escaped the control characters, with which a peer could forge lines in the client's log.
-    const reword = (text = '') => text.replace(encoded, () => sentence.replace(/\p{Cc}/gu, ' '))
+    const reword = (text = '') => text.replace(encoded, () => sentence.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, ' '))
     Object.assign(error, { stack: reword(error.stack), message: reword(error.message) })
   } catch {
     // A peer can send data of any shape. The message then keeps the JSON.

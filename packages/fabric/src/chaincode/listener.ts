@@ -1,5 +1,6 @@
 import { ChaincodeError, type ChaincodeListener } from '@heddle/api/chaincode-runtime'
 import type { Clock, Logger } from '@heddle/api/utilities'
+import { messageOf } from '@heddle/api/utilities'
 import { ChaincodeHandler } from '@heddle/chaincode-node'
 import { Status } from '@heddle/client/protocol'
 import { isLoopbackAddress, parseAddress } from '@heddle/sdk/host'
@@ -144,5 +145,5 @@ export class RegistrationListener {
 function statusOf(error: unknown): GrpcStatus | undefined {
   if (!(error instanceof ChaincodeError)) return undefined
   const status = error.code === 'CHAINCODE_RUNTIME_STOPPED' ? Status.UNAVAILABLE : Status.INVALID_ARGUMENT
-  return new GrpcStatus(status, error.message)
+  return new GrpcStatus(status, messageOf(error))
 }

@@ -12,7 +12,7 @@ import {
   SignedDiscoveryRequest,
   sha256,
 } from '@heddle/api/model'
-import { FairPool, type Tenant } from '@heddle/api/utilities'
+import { FairPool, messageOf, type Tenant } from '@heddle/api/utilities'
 import { Status } from '@heddle/client/protocol'
 import { HeddleError } from '@heddle/sdk'
 import type { PeerApi } from '@heddle/sdk/host'
@@ -130,7 +130,7 @@ class DiscoveryService {
       if (ccQuery !== undefined) return await this.endorsers(channel, ccQuery.interests, inTurn, response.rest())
       return UNKNOWN_QUERY
     } catch (error) {
-      if (error instanceof HeddleError || error instanceof DescriptorFailure) return failure(error.message)
+      if (error instanceof HeddleError || error instanceof DescriptorFailure) return failure(messageOf(error))
       throw error
     }
   }
@@ -207,7 +207,7 @@ class DiscoveryService {
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
       const names = interest.chaincodes.map(({ name }) => name.slice(0, 100)).join(', ')
-      throw new DescriptorFailure(`failed constructing descriptor for ${names}: ${error.message}`)
+      throw new DescriptorFailure(`failed constructing descriptor for ${names}: ${messageOf(error)}`)
     }
   }
 }
@@ -326,7 +326,7 @@ function parsing<T>(decode: () => T): T {
   try {
     return decode()
   } catch (error) {
-    if (error instanceof HeddleError) throw requestError(`failed parsing request: ${error.message}`)
+    if (error instanceof HeddleError) throw requestError(`failed parsing request: ${messageOf(error)}`)
     throw error
   }
 }

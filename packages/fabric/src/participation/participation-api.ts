@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { HeddleError } from '@heddle/api'
 import { Block, EnvelopeView } from '@heddle/api/ledger'
 import { ChannelHeader, HeaderType, Payload } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import type { Orderer } from '@heddle/sdk'
 import { fileOf } from './form.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'
@@ -167,5 +168,5 @@ function codeOf(error: unknown): string | undefined {
 function toHttpError(what: string, error: unknown): HttpError {
   if (!(error instanceof HeddleError)) throw error
   const status = error.code === 'NODE_STOPPED' ? 503 : 400
-  return new HttpError(status, `${what}: ${error.message} (${error.code})`)
+  return new HttpError(status, `${what}: ${messageOf(error)} (${error.code})`)
 }

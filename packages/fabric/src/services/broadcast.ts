@@ -1,5 +1,6 @@
 import { EnvelopeView } from '@heddle/api/ledger'
 import { BroadcastResponse, DecodeError, Status as FabricStatus, SerializedIdentity, sha256Hex } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
 import type { OrdererApi } from '@heddle/sdk/host'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
@@ -130,7 +131,7 @@ const NO_HEADER = BroadcastResponse.encode({ status: FabricStatus.BAD_REQUEST, i
 const SUCCESS = BroadcastResponse.encode({ status: FabricStatus.SUCCESS })
 
 function errorResponse(error: unknown): Uint8Array {
-  const info = error instanceof HeddleError ? `${error.code}: ${error.message}` : 'internal error'
+  const info = error instanceof HeddleError ? `${error.code}: ${messageOf(error)}` : 'internal error'
   return BroadcastResponse.encode({ status: broadcastStatus(error), info })
 }
 

@@ -1,4 +1,5 @@
 import { decoded, type Input, ProposalResponse, SignedProposal } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { Status } from '@heddle/client/protocol'
 import { EndorserError, HeddleError } from '@heddle/sdk'
 import type { PeerApi } from '@heddle/sdk/host'
@@ -38,9 +39,9 @@ async function processProposal(peer: PeerApi, signedProposal: Uint8Array, call: 
     if (!(error instanceof HeddleError)) throw error
     // Go servers report a plain handler error as UNKNOWN.
     if (error.code === 'ENDORSER_BAD_PROPOSAL' || error.code === 'ENDORSER_PROPOSAL_TOO_LARGE')
-      throw new GrpcStatus(Status.UNKNOWN, `${INVALID_PROPOSAL}: ${error.message}`)
-    if (error.code === 'ENDORSER_OVERLOADED') throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, error.message)
-    if (error.duty === 'retry' && !isSimulationFailure(error)) throw new GrpcStatus(Status.UNAVAILABLE, error.message)
+      throw new GrpcStatus(Status.UNKNOWN, `${INVALID_PROPOSAL}: ${messageOf(error)}`)
+    if (error.code === 'ENDORSER_OVERLOADED') throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, messageOf(error))
+    if (error.duty === 'retry' && !isSimulationFailure(error)) throw new GrpcStatus(Status.UNAVAILABLE, messageOf(error))
     if (!(error instanceof EndorserError || isSimulationFailure(error))) throw error
     const message = fabricMessage(error, new ProposalFacts(SignedProposal.decode(signedProposal).proposalBytes))
     if (error instanceof EndorserError && error.code !== 'ENDORSER_UNKNOWN_CHANNEL')

@@ -7,7 +7,7 @@ import { MAX_EXACT_ERROR_BYTES } from './limits.ts'
 /** Attaches an error to the status that stands for it. Of a large error only the code is sent, and the status has the rest. */
 export function withExactError(status: unknown, error: unknown): unknown {
   if (!(status instanceof GrpcStatus && error instanceof HeddleError)) return status
-  const { code, message } = error
+  const { code, message } = error.toJSON()
   const data = Object.fromEntries(Object.keys(EXACT_ERROR_DATA).map((name) => [name, error.data[name]]))
   const encode = () => Buffer.from(JSON.stringify({ code, message, data: { ...data, trace } }))
   let { trace } = error.data as StepErrorData

@@ -2,6 +2,7 @@
 // Heddle's own explanation follows the phrase, or is in the details. Any error that is not expected here is returned unchanged.
 
 import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { DETAIL_TYPE, Status } from '@heddle/client/protocol'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
 import type { ErrorDetail } from '@heddle/sdk/types'
@@ -21,13 +22,13 @@ const NO_PLAN = 'no combination of peers can be derived which satisfy the endors
 /** Fabric: evaluate.go. */
 export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTargeted: boolean, addressOf: AddressOf): unknown {
   const { channel, chaincode } = proposal
-  if (isUnknownChannel(error)) return new GrpcStatus(Status.UNAVAILABLE, `${noConfig(channel)}: ${error.message}`)
+  if (isUnknownChannel(error)) return new GrpcStatus(Status.UNAVAILABLE, `${noConfig(channel)}: ${messageOf(error)}`)
   if (!(error instanceof EvaluateError)) return otherStatus(error)
   if (error.code === 'EVALUATE_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, 'evaluate timeout expired')
   const details = endorserFailures(error, proposal)
   const last = details.at(-1)
   if (last === undefined) {
-    const noPeers = `no peers available to evaluate chaincode ${chaincode} in channel ${channel}: ${error.message}`
+    const noPeers = `no peers available to evaluate chaincode ${chaincode} in channel ${channel}: ${messageOf(error)}`
     const isLimitedToOwnOrg = proposal.hasTransient && !isTargeted
     const message = isLimitedToOwnOrg
       ? `${NO_OWN_ENDORSERS} target organization(s) to protect transient data: ${noPeers}`
@@ -50,7 +51,7 @@ export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTarget
 export function endorseStatus(error: unknown, proposal: ProposalFacts, named: readonly string[], addressOf: AddressOf): unknown {
   if (!(error instanceof EndorseError || isUnknownChannel(error))) return otherStatus(error)
   const { stage, peers, missing, collections, details: all = [] } = error.data as EndorseError['data']
-  const explained = (status: number, phrase: string) => withDetails(status, `${phrase}: ${error.message}`, all, addressOf)
+  const explained = (status: number, phrase: string) => withDetails(status, `${phrase}: ${messageOf(error)}`, all, addressOf)
   if (error.code === 'ENDORSE_TIMEOUT')
     return new GrpcStatus(Status.DEADLINE_EXCEEDED, 'endorsement timeout expired while collecting endorsements')
   if (error.code === 'ENDORSE_TRANSIENT_PROTECTED') {
@@ -76,7 +77,7 @@ export function endorseStatus(error: unknown, proposal: ProposalFacts, named: re
   const isUndefined = isUnknownChannel(error) || all.some(({ code }) => code === 'CHAINCODE_NOT_DEFINED')
   if (proposal.hasTransient && (stage === 'first' || isUndefined))
     return explained(Status.FAILED_PRECONDITION, `${NO_OWN_ENDORSERS} endorsing organization(s) to protect transient data`)
-  if (!isUndefined && all.length === 0) return new GrpcStatus(Status.UNAVAILABLE, error.message)
+  if (!isUndefined && all.length === 0) return new GrpcStatus(Status.UNAVAILABLE, messageOf(error))
   const reason = isUndefined
     ? `No metadata was found for chaincode ${proposal.chaincode} in channel ${proposal.channel}`
     : 'required chaincodes are not installed on sufficient peers'
@@ -85,19 +86,19 @@ export function endorseStatus(error: unknown, proposal: ProposalFacts, named: re
 
 /** Fabric: submit.go. */
 export function submitStatus(error: unknown, channel: string, addressOf: AddressOf): unknown {
-  if (isUnknownChannel(error)) return new GrpcStatus(Status.FAILED_PRECONDITION, `${noConfig(channel)}: ${error.message}`)
+  if (isUnknownChannel(error)) return new GrpcStatus(Status.FAILED_PRECONDITION, `${noConfig(channel)}: ${messageOf(error)}`)
   if (!(error instanceof SubmitError)) return otherStatus(error)
-  if (error.code === 'SUBMIT_CHAIN_DIFFERS') return new GrpcStatus(Status.FAILED_PRECONDITION, error.message)
+  if (error.code === 'SUBMIT_CHAIN_DIFFERS') return new GrpcStatus(Status.FAILED_PRECONDITION, messageOf(error))
   const { details = [] } = error.data
   // On a BFT channel, one detail without an MSP stands for all consenters. Clients retry this status, which is in vain after a deadline.
   if (details.some(({ mspId, code }) => mspId === '' && code !== 'ORDER_DEADLINE_PASSED')) {
     const phrase = 'insufficient number of orderers could successfully process transaction to satisfy quorum requirement'
-    return withDetails(Status.UNAVAILABLE, `${phrase}: ${error.message}`, details, addressOf)
+    return withDetails(Status.UNAVAILABLE, `${phrase}: ${messageOf(error)}`, details, addressOf)
   }
   if (error.code !== 'SUBMIT_REFUSED')
     return withDetails(
       Status.UNAVAILABLE,
-      `no orderers could successfully process transaction: ${error.message}`,
+      `no orderers could successfully process transaction: ${messageOf(error)}`,
       details,
       addressOf,
     )
@@ -105,7 +106,7 @@ export function submitStatus(error: unknown, channel: string, addressOf: Address
   const name = Object.entries(FabricStatus).find(([, value]) => value === status)![0]
   return withDetails(
     Status.ABORTED,
-    `received unsuccessful response from orderer: status=${name}, info=${error.message}`,
+    `received unsuccessful response from orderer: status=${name}, info=${messageOf(error)}`,
     details,
     addressOf,
   )
@@ -114,23 +115,23 @@ export function submitStatus(error: unknown, channel: string, addressOf: Address
 /** Fabric: commitstatus.go and chaincodeevents.go. Both check the channel's ACL first, which also fails for an unknown channel. */
 export function readStatus(error: unknown): unknown {
   if (!(error instanceof HeddleError) || (error instanceof GatewayError && !isUnknownChannel(error))) return otherStatus(error)
-  if (error.code === 'LEDGER_BLOCK_PRUNED') return new GrpcStatus(Status.NOT_FOUND, error.message)
-  if (error.code === 'COMMIT_STATUS_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, error.message)
+  if (error.code === 'LEDGER_BLOCK_PRUNED') return new GrpcStatus(Status.NOT_FOUND, messageOf(error))
+  if (error.code === 'COMMIT_STATUS_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, messageOf(error))
   if (error.duty === 'fix-input')
     return new GrpcStatus(
       Status.PERMISSION_DENIED,
-      `failed evaluating policy on signed data during check policy: ${error.message}`,
+      `failed evaluating policy on signed data during check policy: ${messageOf(error)}`,
     )
   const isFromLedger = error instanceof CommitStatusError || error instanceof EventsError
-  return isFromLedger ? new GrpcStatus(Status.ABORTED, error.message) : otherStatus(error)
+  return isFromLedger ? new GrpcStatus(Status.ABORTED, messageOf(error)) : otherStatus(error)
 }
 
 /** The statuses of errors that have no counterpart in Fabric. */
 function otherStatus(error: unknown): unknown {
   if (!(error instanceof HeddleError)) return error
-  if (error.duty === 'fix-input') return new GrpcStatus(Status.INVALID_ARGUMENT, error.message)
+  if (error.duty === 'fix-input') return new GrpcStatus(Status.INVALID_ARGUMENT, messageOf(error))
   return error.duty === 'retry' || error.code.startsWith('PEER_CHANNEL_')
-    ? new GrpcStatus(Status.UNAVAILABLE, error.message)
+    ? new GrpcStatus(Status.UNAVAILABLE, messageOf(error))
     : error
 }
 

@@ -1,4 +1,5 @@
 import { QueryPendingSnapshotsResponse, SignedSnapshotRequest, SnapshotRequest } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { Status } from '@heddle/client/protocol'
 import { HeddleError } from '@heddle/sdk'
 import type { PeerApi, SnapshotAdministration } from '@heddle/sdk/host'
@@ -39,7 +40,7 @@ export function snapshotService(peer: PeerApi, now: () => number): Methods {
       } catch (error) {
         if (!(error instanceof HeddleError)) throw error
         // Go servers report a plain handler error as UNKNOWN.
-        throw new GrpcStatus(error.duty === 'retry' ? Status.UNAVAILABLE : Status.UNKNOWN, error.message)
+        throw new GrpcStatus(error.duty === 'retry' ? Status.UNAVAILABLE : Status.UNKNOWN, messageOf(error))
       }
     },
   })
@@ -75,7 +76,7 @@ export function snapshotService(peer: PeerApi, now: () => number): Methods {
       const response = await run(administration, command).then(
         (result) => ({ result }),
         (error: unknown) =>
-          error instanceof SnapshotError ? { error: { code: error.code, message: error.message } } : Promise.reject(error),
+          error instanceof SnapshotError ? { error: { code: error.code, message: messageOf(error) } } : Promise.reject(error),
       )
       return Buffer.from(JSON.stringify(response))
     }),

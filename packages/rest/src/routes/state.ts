@@ -1,4 +1,5 @@
 import type { Height, KeyedValue, QueryStatistics } from '@heddle/api/state-db'
+import { messageOf } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
 import {
   historyPage,
@@ -164,7 +165,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
 function badRequest(cause: unknown): never {
   if (!(cause instanceof HeddleError && cause.duty === 'fix-input')) throw cause
-  throw new RestError('REST_BAD_REQUEST', cause.message, {}, { cause })
+  throw new RestError('REST_BAD_REQUEST', messageOf(cause), {}, { cause })
 }
 
 function queryText(query: unknown): string {

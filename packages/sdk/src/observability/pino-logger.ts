@@ -1,4 +1,5 @@
-import { escapeControls, standardError } from '@heddle/api/internal/environment/log-stream'
+import { standardError } from '@heddle/api/internal/environment/log-stream'
+import { escapeControls } from '@heddle/api/terminal'
 import type { Logger, LogLevel } from '@heddle/api/utilities'
 import type { Logger as Pino } from 'pino'
 import { LogLevels } from './log-levels.ts'

@@ -6,6 +6,7 @@ import { isVerdict } from '@heddle/api/internal/model/errors'
 import { compareUtf8 } from '@heddle/api/ledger'
 import type { ConfigGroup } from '@heddle/api/model'
 import { DecodeError, FabricMSPConfig, MSPConfig } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import type { ApplicationOrganization, OrdererOrganization } from './channel-config.ts'
 import { APPLICATION_ORGANIZATION_VALUES, groupValues, ORDERER_ORGANIZATION_VALUES, required } from './group-values.ts'
 import { readListing } from './listed-nodes.ts'
@@ -59,9 +60,14 @@ export class MspDefinitions {
       return this.provider.createMembership(configs, this.rules)
     } catch (cause) {
       if (!isVerdict(cause)) throw cause
-      throw new ChannelError('CHANNEL_BAD_MSP', `the MSP definitions of the channel are invalid: ${cause.message}`, cause.data, {
-        cause,
-      })
+      throw new ChannelError(
+        'CHANNEL_BAD_MSP',
+        `the MSP definitions of the channel are invalid: ${messageOf(cause)}`,
+        cause.data,
+        {
+          cause,
+        },
+      )
     }
   }
 }
@@ -71,7 +77,7 @@ function nameOf(path: string, bytes: Uint8Array): string {
     return FabricMSPConfig.decode(bytes).name
   } catch (cause) {
     if (!(cause instanceof DecodeError)) throw cause
-    throw new ChannelError('CHANNEL_BAD_MSP', `${path} does not decode: ${cause.message}`, { path }, { cause })
+    throw new ChannelError('CHANNEL_BAD_MSP', `${path} does not decode: ${messageOf(cause)}`, { path }, { cause })
   }
 }
 

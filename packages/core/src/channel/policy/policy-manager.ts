@@ -3,6 +3,7 @@ import { ChannelError, PolicyError } from '@heddle/api/internal/channel/errors'
 import { compareUtf8 } from '@heddle/api/ledger'
 import type { ConfigGroup } from '@heddle/api/model'
 import { type Policy as PolicyMessage, PolicyType } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { decodeImplicitMetaPolicy, ImplicitMeta, implicitMetaRule } from './implicit-meta.ts'
 import { type DistinctPolicy, type PolicyManager, RejectPolicy } from './policy.ts'
 import { compileDistinctSignaturePolicy, decodeSignaturePolicy } from './signature-policy.ts'
@@ -44,7 +45,7 @@ class GroupPolicies implements PolicyManager {
       if (policy?.type === PolicyType.SIGNATURE) return signature(policy.value, membership)
     } catch (cause) {
       if (!(cause instanceof PolicyError)) throw cause
-      throw new ChannelError('CHANNEL_BAD_POLICY', `policy ${path}: ${cause.message}`, { path }, { cause })
+      throw new ChannelError('CHANNEL_BAD_POLICY', `policy ${path}: ${messageOf(cause)}`, { path }, { cause })
     }
     throw new ChannelError(
       'CHANNEL_BAD_POLICY',

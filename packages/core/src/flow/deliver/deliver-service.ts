@@ -6,6 +6,7 @@ import { OrderError } from '@heddle/api/ordering-service'
 import type { RemoteNode } from '@heddle/api/transport'
 import { nodeTenant } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
+import { messageOf } from '@heddle/api/utilities'
 import { isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { memberOf, preverifyCaller } from '../order/member-of.ts'
@@ -141,7 +142,7 @@ export class DeliverService {
         this.deps.authorize(config, identity, isHeadersOnly)
       } catch (cause) {
         if (!(cause instanceof HeddleError)) throw cause
-        throw new OrderError('ORDER_FORBIDDEN', cause.message, { reason: cause.code }, { cause })
+        throw new OrderError('ORDER_FORBIDDEN', messageOf(cause), { reason: cause.code }, { cause })
       }
       return identity
     }
@@ -182,6 +183,6 @@ function decoding<T>(decode: () => T): T {
     return decode()
   } catch (cause) {
     if (!(cause instanceof DecodeError)) throw cause
-    throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the request cannot be decoded: ${cause.message}`, {}, { cause })
+    throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the request cannot be decoded: ${messageOf(cause)}`, {}, { cause })
   }
 }

@@ -15,6 +15,7 @@ import {
   MSPPrincipalClassification,
   MSPRoleType,
 } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { describePrincipal } from '../../channel/policy/policy-text.ts'
 import { isSatisfiableWith, roleOf } from '../../channel/policy/satisfiability.ts'
 import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
@@ -79,7 +80,7 @@ class KeyPolicyCheck {
     } catch (error) {
       if (!(error instanceof PolicyError)) throw error
       const hint = error.code === 'POLICY_MALFORMED' ? '; build it with KeyEndorsementPolicy' : ''
-      return `cannot be used: ${error.message}${hint}`
+      return `cannot be used: ${messageOf(error)}${hint}`
     }
   }
 

@@ -1,5 +1,6 @@
 import type { HeddleError } from '@heddle/api'
 import { ChaincodeError, type ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { messageOf } from '@heddle/api/utilities'
 import { NOT_AVAILABLE } from '../private-data/complete-reads.ts'
 
 /**
@@ -32,7 +33,7 @@ export class MissedReads {
       const { namespace, collection, members } = cause.data as { namespace: string; collection: string; members: string[] }
       if (status < 400 && !mspIds.some((mspId) => members.includes(mspId))) continue
       const response = status < 400 || message.includes(NOT_AVAILABLE) ? '' : `; the chaincode responded: ${message}`
-      const text = `cannot read collection ${collection} of chaincode ${namespace}: ${cause.message}${response}`
+      const text = `cannot read collection ${collection} of chaincode ${namespace}: ${messageOf(cause)}${response}`
       throw new ChaincodeError('PRIVATE_DATA_UNAVAILABLE', text, cause.data)
     }
   }

@@ -213,9 +213,9 @@ async function asOrderError<T>(rule: () => Promise<T>): Promise<T> {
     if (!isVerdict(cause) || cause instanceof OrderError) throw cause
     // The sender may have read config blocks that this orderer has not received yet.
     if (cause.data.isAhead === true) {
-      const message = `this orderer does not have the configuration that the update is based on yet, or the versions in the update are too high: ${cause.message}`
+      const message = `this orderer does not have the configuration that the update is based on yet, or the versions in the update are too high: ${messageOf(cause)}`
       throw new OrderError('ORDER_UNAVAILABLE', message, { reason: cause.code, ...cause.data }, { cause })
     }
-    throw new OrderError('ORDER_CONFIG_REFUSED', cause.message, { reason: cause.code, ...cause.data }, { cause })
+    throw new OrderError('ORDER_CONFIG_REFUSED', messageOf(cause), { reason: cause.code, ...cause.data }, { cause })
   }
 }

@@ -7,6 +7,7 @@ import type { EnvelopeView } from '@heddle/api/ledger'
 import { EndorserTransactionView } from '@heddle/api/ledger'
 import { decoded, HeaderType } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
+import { messageOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 
 /**
@@ -36,7 +37,7 @@ export function preverifyCaller(
 ): Promise<void> | undefined {
   try {
     const pending = config.membership.preverify?.(serialized, 'request')?.catch((cause: unknown) => {
-      throw isTransient(cause) ? new OrderError('ORDERER_OVERLOADED', cause.message, {}, { cause }) : refusalOf(role, cause)
+      throw isTransient(cause) ? new OrderError('ORDERER_OVERLOADED', messageOf(cause), {}, { cause }) : refusalOf(role, cause)
     })
     return pending && handled(pending)
   } catch (error) {
@@ -64,13 +65,13 @@ export function refusalOfContents({ membership }: ChannelConfig, { creator, type
     return undefined
   } catch (cause) {
     if (!isVerdict(cause)) return cause as Error
-    const message = `a signer of the transaction is refused: ${cause.message}`
+    const message = `a signer of the transaction is refused: ${messageOf(cause)}`
     return new OrderError('ORDER_FORBIDDEN', message, { reason: cause.code, ...cause.data }, { cause })
   }
 }
 
 function refusalOf(role: string, cause: unknown): unknown {
   if (!isVerdict(cause)) return cause
-  const message = `the ${role} is not a member of the channel: ${cause.message}`
+  const message = `the ${role} is not a member of the channel: ${messageOf(cause)}`
   return new OrderError('ORDER_FORBIDDEN', message, { reason: cause.code }, { cause })
 }

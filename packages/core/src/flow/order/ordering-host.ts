@@ -13,6 +13,7 @@ import type { Ordered, RecoveryStanding, Tip } from '@heddle/api/ordering-servic
 import { OrderError } from '@heddle/api/ordering-service'
 import type { RemoteNode } from '@heddle/api/transport'
 import type { Awaitable, Environment, Logger } from '@heddle/api/utilities'
+import { messageOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { inject, injectable } from '../../injection.ts'
 import { DeliverService } from '../deliver/deliver-service.ts'
@@ -427,7 +428,7 @@ export class OrderingHost {
   private withConfigSequence(error: OrderError): OrderError {
     if (error.duty !== 'fix-input') return error
     const data = { ...error.data, configSequence: this.chain.config.sequence }
-    return new OrderError(error.code as 'ORDER_FORBIDDEN', error.message, data, { cause: error.cause })
+    return new OrderError(error.code as 'ORDER_FORBIDDEN', messageOf(error), data, { cause: error.cause })
   }
 
   private blocksDurable(blocks: readonly Block[]): void {

@@ -1,6 +1,7 @@
 import type { ChannelMember } from '@heddle/api/dissemination'
 import { callerOf } from '@heddle/api/internal/channel/preverify'
 import { isVerdict } from '@heddle/api/internal/model/errors'
+import { messageOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { checkAccess } from '../../flow/endorse/access-control.ts'
 import { NodeError } from '../errors.ts'
@@ -25,7 +26,7 @@ export function channelMember(serialized: Uint8Array, config: ChannelConfig, now
     return { mspId, id, expiresAt }
   } catch (cause) {
     if (!isVerdict(cause) || cause instanceof NodeError) throw cause
-    throw notMember(config, cause.message, { reason: cause.code }, cause)
+    throw notMember(config, messageOf(cause), { reason: cause.code }, cause)
   }
 }
 

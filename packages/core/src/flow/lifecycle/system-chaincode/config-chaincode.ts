@@ -4,6 +4,7 @@ import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { Block } from '@heddle/api/ledger'
 import { ChannelQueryResponse, DecodeError, JoinBySnapshotStatus, requestDecodeLimits } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 import { LifecycleRefusal } from './refusal.ts'
@@ -95,23 +96,23 @@ export class ConfigChaincode implements SystemChaincode {
       channel = block.envelope(0).channelId
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
-      return failure(500, `Failed to reconstruct the genesis block, ${error.message}`)
+      return failure(500, `Failed to reconstruct the genesis block, ${messageOf(error)}`)
     }
     try {
       admit()
     } catch (error) {
       if (!(error instanceof EndorserError)) throw error
-      return failure(500, `access denied for [JoinChain][${channel.slice(0, 250)}]: [${error.message}]`)
+      return failure(500, `access denied for [JoinChain][${channel.slice(0, 250)}]: [${messageOf(error)}]`)
     }
     try {
       await this.channels.join(block)
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
-      if (error.code === 'NETWORK_CHANNEL_KNOWN') return failure(500, error.message)
+      if (error.code === 'NETWORK_CHANNEL_KNOWN') return failure(500, messageOf(error))
       const name = channel.slice(0, 250)
       return failure(
         500,
-        `"JoinChain" for channelID = ${name} failed because of validation of configuration block, because of ${error.message}`,
+        `"JoinChain" for channelID = ${name} failed because of validation of configuration block, because of ${messageOf(error)}`,
       )
     }
     return success()
@@ -123,7 +124,7 @@ export class ConfigChaincode implements SystemChaincode {
       return success()
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
-      return failure(500, error.message)
+      return failure(500, messageOf(error))
     }
   }
 
@@ -154,7 +155,7 @@ async function acceptMspChange(channel: EndorserChannel, fingerprint: Uint8Array
     return success(Buffer.from(await channel.acceptMspChange!(Buffer.from(fingerprint ?? []).toString())))
   } catch (error) {
     if (!(error instanceof HeddleError)) throw error
-    return failure(500, `${error.message} (${error.code})`)
+    return failure(500, `${messageOf(error)} (${error.code})`)
   }
 }
 

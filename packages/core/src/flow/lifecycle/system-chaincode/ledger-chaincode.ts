@@ -4,6 +4,7 @@ import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { unlessRefused } from '@heddle/api/internal/model/errors'
 import { type Block, EnvelopeView } from '@heddle/api/ledger'
 import { BlockchainInfo, ProcessedTransaction } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { policyForResource } from '../../../channel/config/acls.ts'
 import type { EndorserBlocks, EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
@@ -84,7 +85,7 @@ export class LedgerChaincode implements SystemChaincode {
       checkAccess(`qscc/${resource}`, channelId)
     } catch (error) {
       if (!(error instanceof EndorserError)) throw error
-      return failure(500, `access denied for [${name}][${channelId}]: [${error.message}]`)
+      return failure(500, `access denied for [${name}][${channelId}]: [${messageOf(error)}]`)
     }
     const argument = args[2] ?? NONE
     const { seconds, nanos } = proposal.timestamp

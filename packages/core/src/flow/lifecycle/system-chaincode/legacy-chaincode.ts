@@ -1,6 +1,7 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { ChaincodeData, ChaincodeQueryResponse } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import type { TransactionSimulator } from '../../endorse/simulator.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 import { collectionsKey, LEGACY_LIFECYCLE_NAMESPACE as LSCC } from '../definitions.ts'
@@ -34,7 +35,7 @@ export class LegacyChaincode implements SystemChaincode {
       if (args.length === 3) checkAccess(`lscc/${resource}`, texts[1])
     } catch (error) {
       if (!(error instanceof EndorserError)) throw error
-      return failure(500, `access denied for [${name}]: ${error.message}`)
+      return failure(500, `access denied for [${name}]: ${messageOf(error)}`)
     }
     if (resource === 'GetInstalledChaincodes') return success()
     // The other resources are denied without a channel.

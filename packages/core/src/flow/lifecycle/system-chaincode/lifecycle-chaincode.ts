@@ -23,6 +23,7 @@ import {
   QueryInstalledChaincodesResult,
   requestDecodeLimits,
 } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 import type { PackageReferences } from '../packages/package-references.ts'
 import type { InstalledPackage, PackageRegistry } from '../packages/package-registry.ts'
@@ -104,10 +105,10 @@ export class LifecycleChaincode implements SystemChaincode {
       return success(await called(args[1]!, invocation))
     } catch (error) {
       if (error instanceof EndorserError)
-        return failure(500, `Failed to authorize invocation due to failed ACL check: ${error.message}`)
+        return failure(500, `Failed to authorize invocation due to failed ACL check: ${messageOf(error)}`)
       if (error instanceof LifecycleRefusal && error.status === 404) return failure(404, error.message)
       if (error instanceof LifecycleRefusal || error instanceof DecodeError) {
-        return failure(500, `failed to invoke backing implementation of '${name}': ${error.message}`)
+        return failure(500, `failed to invoke backing implementation of '${name}': ${messageOf(error)}`)
       }
       throw error
     }

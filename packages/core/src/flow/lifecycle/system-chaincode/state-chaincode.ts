@@ -4,6 +4,7 @@ import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import { isLocalNamespace, privateNamespace } from '@heddle/api/ledger'
 import type { Height, QueryStatistics, StateReader } from '@heddle/api/state-db'
+import { messageOf } from '@heddle/api/utilities'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { historyPage, listState, queryState, type StatePage } from '../../endorse/state-pages.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
@@ -72,7 +73,7 @@ export class StateChaincode implements SystemChaincode {
         : await current(channel, read, request, creator.mspId)
       return success(Buffer.from(JSON.stringify(response)))
     } catch (error) {
-      if (error instanceof HeddleError) return failure(500, `${error.message} (${error.code})`)
+      if (error instanceof HeddleError) return failure(500, `${messageOf(error)} (${error.code})`)
       throw error
     }
   }

@@ -1,6 +1,7 @@
 import type { ChaincodeInstance, ChaincodeRuntime } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
 import type { Environment, Timer } from '@heddle/api/utilities'
+import { messageOf } from '@heddle/api/utilities'
 import { DEFAULTS } from '../../../config/defaults.ts'
 import type { ChaincodeConfig, ChaincodeMode } from '../../../config/definition.ts'
 import type { ChaincodePackage } from '../../../flow/lifecycle/packages/chaincode-package.ts'
@@ -123,7 +124,7 @@ export class ChaincodeLoader {
       // A server needs the package ID in order to start, so it cannot be running yet.
       if (isNew && source.kind === 'package') await (await this.runtimes.load(packageId, source)).close()
     } catch (error) {
-      throw error instanceof HeddleError ? buildError(error.message) : error
+      throw error instanceof HeddleError ? buildError(messageOf(error)) : error
     }
     // The code may be large, so it is read from the store again if it has to be built again.
     const stored = source.kind === 'package' ? { ...source, files: storedFiles(registry.packages, installed) } : source
