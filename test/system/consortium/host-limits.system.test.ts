@@ -127,7 +127,7 @@ step("both commit while a client leaks connections, Buyer's log is not read and 
   await writeMegabytes(4)
   await load.progress()
   // Buyer's client has the identity of the one that leaks, so the node closes its connection too.
-  assert.deepEqual(load.failures, [])
+  assert.deepEqual(load.failures.splice(0), [])
 
   // Its peer and its orderer must connect to Buyer's again.
   assert.equal(await nodes.get('seller')!.stop(), 0)
