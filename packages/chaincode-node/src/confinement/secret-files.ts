@@ -46,7 +46,7 @@ export function isSecretName(name: string): boolean {
 export async function secretsNamedIn(networkFile: string): Promise<string[]> {
   if (!/\.(ya?ml|json)$/i.test(networkFile) || !existsSync(networkFile)) return []
   const { isAlias, isScalar, parseDocument, visit } = await import('yaml')
-  // Unlike the value of a document, its tree is also there if the file has an error, as it may while somebody edits it.
+  // Unlike the value of a document, its tree is also there if the file has an error, as it may while an operator edits it.
   const document = parseDocument(decodeText(readFileSync(networkFile), { fatal: false }))
   const textOf = (node: unknown): string | undefined => {
     const target = isAlias(node) ? node.resolve(document) : node
