@@ -8,6 +8,7 @@ import type { Block } from '@heddle/api/ledger'
 import { TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex, decoded } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
+import { messageOf } from '@heddle/api/utilities'
 import type {
   BlockWithWriteSets,
   ChaincodeEvent,
@@ -265,7 +266,8 @@ export class GatewayService implements GatewayConnection {
           next = block.number + 1
         }
       } catch (error) {
-        if (error instanceof OrderError) throw new EventsError('EVENTS_UNAVAILABLE', error.message, { channel, nextBlock: next })
+        if (error instanceof OrderError)
+          throw new EventsError('EVENTS_UNAVAILABLE', messageOf(error), { channel, nextBlock: next })
         // If the peer halted, fail over to another one.
         if (peer.running) throw error
       }
@@ -318,7 +320,7 @@ export class GatewayService implements GatewayConnection {
     try {
       checkAccess(resource, peer.config, validMember(identity, peer.config.membership, peer.environment.clock.now()))
     } catch (cause) {
-      throw refused(`${peer.channel}: ${(cause as Error).message}`, cause)
+      throw refused(`${peer.channel}: ${messageOf(cause)}`, cause)
     }
   }
 
