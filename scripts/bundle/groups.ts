@@ -27,6 +27,7 @@ const STORED_NETWORK = [
   'sdk/pki/external-organization',
   'sdk/pki/organization-folder',
   'sdk/pki/stored-genesis',
+  'core/flow/scrub/peer-results',
   'core/flow/scrub/peer-scrub',
   'core/flow/scrub/scrubber',
   'storage/block-store/level-index',

@@ -9,6 +9,7 @@ import type { Disk, DiskFile } from '../ports/disk.ts'
 import { DiskError } from '../ports/disk-errors.ts'
 import type { Awaitable } from '../ports/lifecycle.ts'
 import { readFile } from './read-file.ts'
+import { unlessUnreadable } from './unreadable.ts'
 
 const RECORD_BYTES = 14
 /** A mark starts over at this size, which is one block of most file systems. */
@@ -46,7 +47,7 @@ export async function readMark(
 
 /** Like `readMark`, for a file on a disk. */
 export function storedMark(disk: Disk, path: string): Promise<DurableMark | undefined> {
-  return readMark(async (name) => ((await disk.exists(name)) ? readFile(disk, name) : undefined), path)
+  return readMark(async (name) => ((await disk.exists(name)) ? unlessUnreadable(readFile(disk, name)) : undefined), path)
 }
 
 /**

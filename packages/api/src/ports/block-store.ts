@@ -48,8 +48,10 @@ export interface BlockStore {
   readonly height: number
   /** The hash of the last block's header, or undefined before block 0. */
   readonly lastHash: Uint8Array | undefined
-  /** A block that a read has found damaged, and that has not been read or replaced since. While there is one, the node is not ready. */
+  /** The first block that a read has found damaged or unreadable, and that has not been read or replaced since. While there is one, the node is not ready. */
   readonly damage?: { readonly block: number; readonly message: string } | undefined
+  /** What the store has repaired by itself. The node removes each entry, and reports it as a finding. */
+  readonly repairs?: string[]
   /**
    * Appends the next block and resolves when it is durable. The caller may append again without waiting; the promises
    * resolve in order.
@@ -75,11 +77,13 @@ export interface BlockStore {
   /** Like `get`, but from the medium and not from a cache. The scrub uses it. Default: `get`. */
   reread?(number: number): Promise<Block | undefined>
   /**
-   * Durably replaces consecutive damaged blocks with good copies, while appends and reads go on. The blocks on both sides are intact. A copy has
+   * Durably replaces consecutive damaged blocks with good copies, while appends and reads go on. The block before them is intact. A copy has
    * the same header, but may have other signatures. A crash must leave each block as it was or replaced. Without this member, the node only
    * reports damage.
+   *
+   * @param end the number after the damaged range, if further calls bring the rest of it. That block is intact, or does not exist.
    */
-  replace?(blocks: readonly Block[]): Promise<void>
+  replace?(blocks: readonly Block[], end?: number): Promise<void>
   byHash(hash: Uint8Array): Promise<Block | undefined>
   /** Returns the location of the first transaction with this ID, valid or not. The cost must stay bounded as the chain grows. */
   transaction(txId: string): Promise<TransactionLocation | undefined>
@@ -95,7 +99,7 @@ export interface BlockStore {
   transactionIds?(height: number): AsyncIterable<readonly string[]>
   /**
    * Durably moves the start of the chain forward. An empty store continues at `start.first`; any other has that block and discards
-   * the earlier ones. A store that reports `damage` also accepts its height, if its only block is damaged.
+   * the earlier ones. A store that reports `damage` also accepts its height.
    * No append is in flight meanwhile. The peer repeats the call whenever it opens the store, which completes an
    * interrupted one.
    *

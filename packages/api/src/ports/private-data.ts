@@ -32,13 +32,18 @@ export interface PrivateDataStore {
   erase(replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void>
   /**
    * Rewrites the damaged part that holds a block, after a call has failed with PRIVATE_STORE_CORRUPT and that `data.block`. Intact write
-   * sets stay. Resolves with the first and the last block of that part.
+   * sets stay.
    *
    * @param sift returns what belongs to a block among write sets that were read from damaged bytes
    */
   salvage?(
     blockNumber: number,
     sift: (blockNumber: number, sets: readonly BlockWriteSet[]) => Promise<readonly BlockWriteSet[]>,
-  ): Promise<readonly [first: number, last: number]>
+  ): Promise<unknown>
+  /**
+   * Calls a function for each part that was salvaged or lost, also before a restart, until it resolves with true for that part. The peer
+   * then has what the part lacks, or has recorded it as missing.
+   */
+  auditSalvaged?(audit: (first: number, last: number) => Promise<boolean>): Promise<void>
   close(): Promise<void>
 }

@@ -27,7 +27,7 @@ import type { ChannelObserver } from '../status/channel-observer.ts'
 import { ChannelObserverToken } from '../status/channel-observer.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeDepsToken } from './node-deps.ts'
-import { ClosedRepairToken, RestartToken } from './scrubbing.ts'
+import { CLOSED_REPAIR, ClosedRepairToken, RestartToken } from './scrubbing.ts'
 
 /** Each store may turn out to be damaged in turn. */
 const MAX_REPAIRS_AT_START = 5
@@ -214,13 +214,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
    *
    * @param addScope returns a new scope for the channel
    * @param open it stops the scope if it fails because of damage
-   * @param repair the providers of a `ClosedRepair`
    */
-  protected async openRepairing(
-    addScope: () => Scope,
-    open: (scope: Scope) => Promise<void>,
-    repair: readonly Provider[],
-  ): Promise<void> {
+  protected async openRepairing(addScope: () => Scope, open: (scope: Scope) => Promise<void>): Promise<void> {
     for (let repairs = 0; ; repairs++) {
       const scope = addScope()
       try {
@@ -236,7 +231,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
         }
         if (!isBlockDamage(error) || scope.get(Tokens.BlockStoreProvider).openDamaged === undefined) throw error
         const closed = addScope()
-        await closed.open(repair)
+        await closed.open([CLOSED_REPAIR])
         if (!(await closed.get(ClosedRepairToken).isDone)) return
         await closed.stop()
       }

@@ -25,7 +25,6 @@ import {
   ServedChannelToken,
   storedIdentity,
 } from './orderer-serving.ts'
-import { ORDERER_CLOSED_REPAIR } from './scrubbing.ts'
 import { UnlistedPeers } from './unlisted-peers.ts'
 
 /** Starts and stops an orderer of this process, and opens its channels. */
@@ -153,7 +152,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
         },
       })
     const open = (scope: Scope) => this.serveChannel(parent, scope, channel, components)
-    return this.openRepairing(addScope, open, [...ORDERER_CHANNEL_INPUTS, ORDERER_CLOSED_REPAIR])
+    return this.openRepairing(addScope, open)
   }
 
   private async serveChannel(parent: Scope, scope: Scope, channel: string, components: OrdererComponents): Promise<void> {

@@ -40,7 +40,6 @@ import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
 import type { OtherNodes } from './peer-serving.ts'
 import { HostedServicesToken, OtherNodesToken, PEER_CHANNEL_INPUTS, PEER_CHANNEL_SERVING } from './peer-serving.ts'
-import { PEER_CLOSED_REPAIR } from './scrubbing.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
@@ -219,7 +218,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
         },
       })
     const open = (scope: Scope) => this.serveChannel(parent, scope, channel)
-    return this.openRepairing(addScope, open, [...PEER_CHANNEL_INPUTS, PEER_CLOSED_REPAIR])
+    return this.openRepairing(addScope, open)
   }
 
   private async serveChannel(parent: Scope, scope: Scope, channel: string): Promise<void> {

@@ -2,25 +2,22 @@
 
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import { coreToken, type Token } from '@heddle/api/internal/ports/tokens'
-import { backoffDelay, type Disk, messageOf, realClock, sleep } from '@heddle/api/utilities'
+import { backoffDelay, type Disk, DiskError, messageOf, realClock, sleep } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
 import { ScrubRecordToken } from '@heddle/core/internal/compose/node'
 import { type Provider, type ResolvedByName, useNamed } from '@heddle/core/internal/compose/provider'
-import { fetchBlocks } from '@heddle/core/internal/flow/order/catch-up'
-import { ChainSupportToken, OrderingOptionsToken } from '@heddle/core/internal/flow/order/chain-support'
+import { ChainSupportToken } from '@heddle/core/internal/flow/order/chain-support'
 import { OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
-import type { BlockRepairDeps, RepairSource } from '@heddle/core/internal/flow/scrub/block-repair'
-import type { ClosedRepairDeps } from '@heddle/core/internal/flow/scrub/closed-repair'
+import type { BlockRepairDeps } from '@heddle/core/internal/flow/scrub/block-repair'
 import { damagedStore, isBlockDamage } from '@heddle/core/internal/flow/scrub/errors'
+import type { PeerResultsDeps } from '@heddle/core/internal/flow/scrub/peer-results'
 import type { ScratchState } from '@heddle/core/internal/flow/scrub/reference-state'
 import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import type { Scrubber, ScrubberDeps } from '@heddle/core/internal/flow/scrub/scrubber'
 import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { notRunning } from '@heddle/core/internal/node/errors'
 import { readRecovery, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
-import { BlockSourcesToken } from '@heddle/core/internal/node/peer/dissemination-host'
-import { LedgerOriginToken } from '@heddle/core/internal/node/peer/open-ledger'
 import { PeerChannelToken } from '@heddle/core/internal/node/peer/peer-channel'
 import { TrustedMspsToken } from '@heddle/core/internal/node/peer/private-data/trusted-msps'
 import { retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
@@ -39,7 +36,7 @@ const MAX_BACKOFF_MS = 30_000
 export const RestartToken = coreToken<() => void>('Restart')
 
 /** The repair of a channel that cannot open. */
-export interface ClosedRepair {
+interface ClosedRepair {
   /** Resolves with whether the first attempt has succeeded. If not, the repair goes on, and restarts the node when it is done. */
   readonly isDone: Promise<boolean>
   /** What the repair is doing or waiting for. */
@@ -58,61 +55,48 @@ const NODE = {
   provider: Tokens.IdentityProvider,
   restart: RestartToken,
   deps: NodeDepsToken,
+  disk: DiskWatchToken,
 }
-const PEER = { ...NODE, origin: LedgerOriginToken, sources: BlockSourcesToken }
-const ORDERER = { ...NODE, genesis: Context.Genesis, options: OrderingOptionsToken }
-const OPEN = { blocks: Tokens.BlockStore, record: ScrubRecordToken }
+const OPEN = { ...NODE, blocks: Tokens.BlockStore, record: ScrubRecordToken }
 
-type Repair = Omit<BlockRepairDeps, 'blocks'>
+type Node = ResolvedByName<typeof NODE>
+type Stores = Pick<ResolvedByName<typeof OPEN>, 'blocks' | 'record'>
 
-function repairOf(node: ResolvedByName<typeof NODE>, names: () => readonly string[]): Omit<Repair, 'genesis'> {
-  const { channel, provider, environment } = node
-  const { transport, logger, clock } = environment
-  const source = (name: string): RepairSource => ({
-    name,
-    blocks: (from, to, signal, onProgress) => fetchBlocks(transport, name, { channel, from, to, onProgress }, signal),
-  })
-  const sources = () => [...new Set(names())].filter((name) => name !== transport.self).map(source)
-  return { channel, provider, sources, clock: realClock(clock), logger: logger.child({ subsystem: 'scrub', channel }) }
+function repairOf(node: Node, { blocks, record }: Stores): BlockRepairDeps {
+  const { channel, provider, environment, deps } = node
+  const { transport, clock, metrics } = environment
+  const logger = environment.logger.child({ subsystem: 'scrub', channel })
+  const names = (nodes: readonly { readonly name: string }[]) => nodes.map(({ name }) => name)
+  const orderers = () => [...(deps.channels.get(channel)?.orderers ?? []), ...names(deps.directory.orderers(channel))]
+  return {
+    ...{ channel, provider, transport, blocks, logger, clock: realClock(clock), genesis: deps.channels.get(channel)?.genesis },
+    sources: () => [...orderers(), ...names(deps.directory.peers(channel))],
+    // An orderer that has only a peer's word for the end of its chain must find the longest one.
+    onUnconfirmed: async (source) => node.node.role === 'peer' || orderers().includes(source) || markRestored(node),
+    found(finding, error) {
+      logger.warn({ finding }, 'the scrub has found damage')
+      metrics.counter('heddle_scrub_findings_total', 'Damage that the node has found in its files.', { channel }).add()
+      return record.addFinding(finding, damagedStore(error))
+    },
+  }
 }
 
-function peerRepair(peer: ResolvedByName<typeof PEER>): Repair & NonNullable<ClosedRepairDeps['peer']> {
-  const { channel, origin, provider, environment, deps } = peer
-  const repair = repairOf(peer, () => deps.directory.peers(channel).map(({ name }) => name))
-  const orderers = (): RepairSource[] =>
-    peer.sources.orderers().map((orderer) => ({
-      name: orderer.name,
-      blocks: (from, _to, signal, onProgress) => orderer.deliver(from, signal, undefined, undefined, onProgress),
-    }))
+async function markRestored({ environment: { disk }, channel }: Node): Promise<void> {
+  await writeRecovery(disk, channel, { lost: undefined, ...(await readRecovery(disk, channel)), isRestored: true })
+}
+
+async function peerRepairOf(node: Node, stores: Stores, open?: PeerResultsDeps['open']) {
+  const { PeerResults } = await import('@heddle/core/internal/flow/scrub/peer-results')
+  const { channel, environment } = node
   const base = () => retainedSnapshot(environment.disk, channel)
-  return {
-    ...repair,
-    sources: () => [...orderers(), ...repair.sources()],
-    genesis: origin.genesis,
-    base,
-    baseConfig: async () => (await (await base())?.check(provider))?.config,
-    scratch: scratchState(environment.disk, `${ledgerFolder(channel)}/scrub`),
+  const checkRoom = (): void => {
+    const { freeBytes = 0, totalBytes = 0 } = node.disk.status
+    if (freeBytes < Math.min(RESERVED_BYTES, totalBytes * RESERVED_SHARE))
+      throw new DiskError('DISK_FULL', 'the disk is nearly full')
   }
-}
-
-function ordererRepair(orderer: ResolvedByName<typeof ORDERER>): Repair & { readonly markRestored: () => Promise<unknown> } {
-  const { options, genesis, channel, deps, environment } = orderer
-  const orderers = () => [
-    ...(deps.channels.get(channel)?.orderers ?? []),
-    ...deps.directory.orderers(channel).map(({ name }) => name),
-  ]
-  const markRestored = async () =>
-    writeRecovery(environment.disk, channel, {
-      lost: undefined,
-      ...(await readRecovery(environment.disk, channel)),
-      isRestored: true,
-    })
-  return {
-    ...repairOf(orderer, () => [...orderers(), ...(options.peers?.() ?? [])]),
-    genesis,
-    markRestored,
-    onUnconfirmed: async (source) => orderers().includes(source) || markRestored(),
-  }
+  const repair = repairOf(node, stores)
+  const scratch = scratchState(environment.disk, `${ledgerFolder(channel)}/repair`)
+  return { ...repair, base, checkRoom, results: new PeerResults({ ...repair, base, scratch, checkRoom, open }) }
 }
 
 function scratchState(disk: Disk, folder: string): ScratchState {
@@ -137,19 +121,19 @@ const NO_SCRUB = { stop: async () => {} }
 
 /** @param failed rejects when the channel halts */
 async function startScrub(
-  { node, config, environment, blocks, record, restart }: ResolvedByName<typeof NODE & typeof OPEN>,
+  { node, config, environment, blocks, record, restart }: ResolvedByName<typeof OPEN>,
   owner: { scrubber: Scrubber | undefined },
   failed: Promise<never>,
-  deps: Repair & Pick<ScrubberDeps, 'halt' | 'ledger'>,
+  deps: BlockRepairDeps & Pick<ScrubberDeps, 'halt' | 'ledger'>,
 ): Promise<{ stop(): Promise<void> }> {
   const { Scrubber } = await import('@heddle/core/internal/flow/scrub/scrubber')
-  const scrubber = new Scrubber({ ...deps, blocks, record, metrics: environment.metrics, limits: config.limits })
+  const scrubber = new Scrubber({ ...deps, record, metrics: environment.metrics, limits: config.limits })
   owner.scrubber = scrubber
   let isStopping = false
   async function restartIfCurable(error: Error): Promise<void> {
     const store = damagedStore(error)
     if (store !== undefined)
-      await (record.data.damaged?.includes(store) === true ? record.update({}) : scrubber.found(error.message, error))
+      await (record.data.damaged?.includes(store) === true ? record.update({}) : deps.found(error.message, error))
     else if ([error, error.cause].some(isBlockDamage) && blocks.damage !== undefined)
       // An earlier restart would only meet the damaged block again.
       while (blocks.damage !== undefined && !scrubber.signal.aborted) await sleep(deps.clock, REPAIR_POLL_MS, scrubber.signal)
@@ -171,19 +155,16 @@ async function startScrub(
 
 export const PEER_SCRUB = useStoppable(
   ScrubToken,
-  { ...PEER, ...OPEN, peer: PeerChannelToken, ledger: Tokens.PeerLedger, trust: TrustedMspsToken, disk: DiskWatchToken },
+  { ...OPEN, peer: PeerChannelToken, ledger: Tokens.PeerLedger, trust: TrustedMspsToken },
   async (components) => {
     const { peer, ledger, record, trust, environment } = components
     if (environment.disk.realPath('') === undefined) return NO_SCRUB
     const { PeerScrub } = await import('@heddle/core/internal/flow/scrub/peer-scrub')
-    const repair = peerRepair(components)
-    const reconcile = () => peer.privateData.reconcile()
-    const { committer } = peer
-    const hasRoom = (): boolean => {
-      const { freeBytes = 0, totalBytes = 0 } = components.disk.status
-      return freeBytes >= Math.min(RESERVED_BYTES, totalBytes * RESERVED_SHARE)
-    }
-    const scrub = new PeerScrub({ ...repair, ledger, committer, record, reconcile, hasRoom, checkTrust: () => trust.checkFile() })
+    const { committer, privateData } = peer
+    const repair = await peerRepairOf(components, components, { ledger, committer })
+    const scratch = scratchState(environment.disk, `${ledgerFolder(ledger.channel)}/scrub`)
+    const others = { reconcile: () => privateData.reconcile(), checkTrust: () => trust.checkFile() }
+    const scrub = new PeerScrub({ ...repair, ...others, ledger, record, scratch })
     peer.snapshots.scrub = (snapshot) => scrub.checkSnapshot(snapshot, peer.scrubber!)
     return startScrub(components, peer, committer.failed, {
       ...repair,
@@ -195,47 +176,53 @@ export const PEER_SCRUB = useStoppable(
 
 export const ORDERER_SCRUB = useStoppable(
   ScrubToken,
-  { ...ORDERER, ...OPEN, host: OrderingHostToken, support: ChainSupportToken },
+  { ...OPEN, host: OrderingHostToken, support: ChainSupportToken },
   (components) => {
     const { host, support, environment } = components
     if (environment.disk.realPath('') === undefined) return NO_SCRUB
-    return startScrub(components, host, host.failed, { ...ordererRepair(components), halt: (error) => support.chain.halt(error) })
+    return startScrub(components, host, host.failed, {
+      ...repairOf(components, components),
+      halt: (error) => support.chain.halt(error),
+    })
   },
 )
 
-const CLOSED = { stores: Tokens.BlockStoreProvider }
-
-function startClosedRepair(
-  { stores, environment, restart }: ResolvedByName<typeof NODE & typeof CLOSED>,
-  deps: Repair & Pick<ClosedRepairDeps, 'peer'>,
-  onUnknownEnd: (record: ScrubRecord) => Promise<unknown>,
-): ClosedRepair {
-  const { channel, clock, logger } = deps
+export const CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...NODE, stores: Tokens.BlockStoreProvider }, (node) => {
+  const { channel, stores, environment, deps } = node
+  const isPeer = node.node.role === 'peer'
   const stopping = new AbortController()
   const { signal } = stopping
   const first = Promise.withResolvers<boolean>()
   let activity = `searching channel ${channel} for damaged blocks`
   async function run(): Promise<void> {
-    const { repairClosed } = await import('@heddle/core/internal/flow/scrub/closed-repair')
+    const { BlockRepair } = await import('@heddle/core/internal/flow/scrub/block-repair')
+    const { serveIntact } = await import('@heddle/core/internal/flow/scrub/serve-intact')
     const record = await ScrubRecord.open(environment.disk, channel)
+    let [isEndKnown, failures] = [true, 0]
     const blocks = await stores.openDamaged!(channel, async () => {
+      isEndKnown = false
       await record.addFinding('the end of the chain was damaged, and is fetched again')
-      await onUnknownEnd(record)
+      // A peer's state may now be ahead of its chain, and an orderer must find the longest chain, as after a restore.
+      await (isPeer ? record.update({ damaged: ['state', 'history'] }) : markRestored(node))
     })
-    let failures = 0
     try {
+      const repair = isPeer ? await peerRepairOf(node, { blocks, record }) : repairOf(node, { blocks, record })
+      const config = await serveIntact(repair, isEndKnown)
+      // The genesis block may name other nodes than the channel has now.
+      if (config !== undefined) deps.directory.follow(config, node.node.name)
       while (!signal.aborted && blocks.damage !== undefined)
-        await repairClosed({ ...deps, blocks, record }, signal).catch((err: unknown) => {
-          activity = `repairing channel ${channel}: ${messageOf(err)}; start a node that has the block, or restore this one`
-          if (failures === 0 && !signal.aborted) logger.error({ err }, 'the channel cannot open until a block is repaired')
+        await new BlockRepair(repair, signal).repair().catch((err: unknown) => {
+          activity = `repairing channel ${channel}: ${messageOf(err)}; start a node that has the blocks, or restore this one`
+          if (failures === 0 && !signal.aborted) repair.logger.error({ err }, 'the channel cannot open until a block is repaired')
           first.resolve(false)
-          return sleep(clock, backoffDelay(failures++, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS), signal)
+          return sleep(repair.clock, backoffDelay(failures++, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS), signal)
         })
     } finally {
+      environment.transport.withdraw('deliver', channel)
       await blocks.close()
     }
     first.resolve(!signal.aborted)
-    if (failures > 0 && !signal.aborted) restart()
+    if (failures > 0 && !signal.aborted) node.restart()
   }
   const running = run().catch(first.reject)
   return {
@@ -248,16 +235,4 @@ function startClosedRepair(
       return running
     },
   }
-}
-
-/** The state may be ahead of a chain that has lost its end, so it is rebuilt. */
-export const PEER_CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...PEER, ...CLOSED }, (components) => {
-  const repair = peerRepair(components)
-  return startClosedRepair(components, { ...repair, peer: repair }, (record) => record.update({ damaged: ['state', 'history'] }))
-})
-
-/** An orderer that does not know where its chain ended, or has only a peer's word for it, must find the longest one, as after a restore. */
-export const ORDERER_CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...ORDERER, ...CLOSED }, (components) => {
-  const repair = ordererRepair(components)
-  return startClosedRepair(components, repair, repair.markRestored)
 })

@@ -2,22 +2,14 @@ import { readFile, rm, stat, truncate } from 'node:fs/promises'
 import { Block, TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
 import { BlockRepair } from '@heddle/core/internal/flow/scrub/block-repair'
-import { verifyFolder } from '@heddle/sdk/admin'
 import { BlockReader } from '@heddle/storage/internal/block-store/block-reader'
 import { describe, expect, it, vi } from 'vitest'
-import { flipText, loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
+import { expectSound, flipText, loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
 const PEER = 'peer0.org2'
 const MARK = 'a value in an old block'
 const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`)
 const ordererOf = ({ network }: Site): string => network.orderers[0]!.name
-
-async function expectSound(site: Site, ...nodes: string[]): Promise<void> {
-  await site.expectEqualPeers()
-  for (const node of nodes) expect(await site.scrub(node)).toBe('')
-  await site.network.stop()
-  expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: true })
-}
 
 describe('a running node', () => {
   it('repairs a block that a read has found, with no scrub', async () => {
@@ -119,17 +111,16 @@ describe('a running node', () => {
       [good.withMetadata({ [BlockMetadataIndex.SIGNATURES]: later.metadataAt(BlockMetadataIndex.SIGNATURES) })],
       [good.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: Uint8Array.of(TxValidationCode.MVCC_READ_CONFLICT) })],
     ]
-    const asked = new Set<number>()
-    const sources = offers.map((blocks, i) => ({
-      name: `liar ${i}`,
-      async *blocks() {
-        asked.add(i)
-        yield* blocks
+    const asked = new Set<string>()
+    const transport = {
+      async *stream({ to }: { to: string }) {
+        asked.add(to)
+        yield* offers[Number(to)]!.map((block) => block.encode())
       },
-    }))
+    }
     const { repair } = BlockRepair.prototype
     using _ = vi.spyOn(BlockRepair.prototype, 'repair').mockImplementation(function (this: BlockRepair, ...args) {
-      Object.assign(Reflect.get(this, 'deps'), { sources: () => sources })
+      Object.assign(Reflect.get(this, 'deps'), { transport, sources: () => Object.keys(offers) })
       return repair.apply(this, args)
     })
     await site.flipInBlock(PEER, MARK)

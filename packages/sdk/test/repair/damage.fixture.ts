@@ -1,7 +1,9 @@
+import fs from 'node:fs'
 import { open, readdir, readFile, rm } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import type { NetworkOptions } from '@heddle/sdk'
-import { backUpNode, restoreNode } from '@heddle/sdk/admin'
+import { backUpNode, restoreNode, verifyFolder } from '@heddle/sdk/admin'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, vi } from 'vitest'
 import { temporaryFolder } from '../support/network/snapshot.fixture.ts'
@@ -114,4 +116,45 @@ export async function loseEntries(folder: string, isLost: (key: string) => boole
   const lost = (await db.keys().all()).filter(isLost)
   expect(lost).not.toEqual([])
   for (const key of lost) await db.del(key)
+}
+
+/** Makes reads of some bytes fail with EIO, until their files are replaced. */
+export class BadSectors implements Disposable {
+  private readonly sectors: { readonly fd: number; readonly ino: number; readonly at: number }[] = []
+  private readonly read = fs.read
+
+  constructor() {
+    const { sectors, read } = this
+    function failing(...call: [number, Buffer, number, number, number, (error: Error) => void]): void {
+      const [fd, , , length, position, done] = call
+      if (sectors.some(({ ino, at }) => position <= at && at < position + length && fs.fstatSync(fd).ino === ino))
+        process.nextTick(done, Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO', syscall: 'read' }))
+      else Reflect.apply(read, fs, call)
+    }
+    fs.read = Object.defineProperties(failing, Object.getOwnPropertyDescriptors(read)) as never
+    syncBuiltinESMExports()
+  }
+
+  /** Adds the first occurrence of a text. Its file stays open, so that no new one gets the inode. */
+  async add(paths: readonly string[], mark: string): Promise<void> {
+    for (const path of paths) {
+      const at = (await readFile(path)).indexOf(mark)
+      if (at >= 0) return void this.sectors.push({ fd: fs.openSync(path, 'r'), ino: fs.statSync(path).ino, at })
+    }
+    throw new Error(`no file has ${mark}`)
+  }
+
+  [Symbol.dispose](): void {
+    fs.read = this.read
+    syncBuiltinESMExports()
+    for (const { fd } of this.sectors) fs.closeSync(fd)
+  }
+}
+
+/** Checks that the peers agree, that a scrub of some nodes finds nothing, and that the ledger of the second peer verifies. */
+export async function expectSound(site: Site, ...nodes: string[]): Promise<void> {
+  await site.expectEqualPeers()
+  for (const node of nodes) expect(await site.scrub(node)).toBe('')
+  await site.network.stop()
+  expect(await verifyFolder(site.path('peer0.org2'))).toMatchObject({ verified: true })
 }

@@ -141,6 +141,42 @@ describe('a pruned peer', () => {
     expect([await site.scrub(PEER), await site.scrub(PEER), await hasSecret(site)]).toEqual(['', '', false])
   })
 
+  it.each<[string, (site: Site) => Promise<unknown>]>([
+    [
+      'the record of the start of its chain',
+      (site) => overwrite(site.path(PEER, 'blocks', 'chain-start'), 100, Uint8Array.of(1)),
+    ],
+    ['all its block files', (site) => rm(site.path(PEER, 'blocks'), { recursive: true })],
+    ['the file with its first blocks', async (site) => rm((await site.blockFiles(PEER))[0]!)],
+  ])('starts although it has lost %s', async (_, damage) => {
+    const site = await Site.create(PLAIN)
+    await site.put('a', ...'abcdefghij')
+    await site.prune(PEER)
+    await site.put('a', ...'klmnopqrst')
+    await site.whileStopped(() => damage(site))
+    expect(await site.scrub(PEER)).toContain('was damaged, and is pruned')
+    await site.whileStopped(async () => {})
+    await site.expectEqualPeers()
+    expect(await site.scrub(PEER)).toBe('')
+  })
+
+  it.each([
+    ['txids.data', (bytes: Buffer) => bytes.length - 1],
+    ['_snapshot_additional_metadata.json', (bytes: Buffer) => bytes.toString().search(/\d(?=[\da-f]*"\s*}\s*$)/)],
+  ])('blames its base snapshot and not its ledger for a flipped bit in %s', async (name, placeIn) => {
+    const site = await Site.create(PLAIN)
+    const number = await site.put('a', '1', 'the base value')
+    await site.prune(PEER)
+    // Without this block, the next commit hash follows from that of the snapshot.
+    await site.flipInBlock(PEER, 'the base value')
+    await site.scrub(PEER)
+    const path = site.path(PEER, 'base', `${number}`, name)
+    const bytes = await readFile(path)
+    await site.whileStopped(() => overwrite(path, placeIn(bytes), Uint8Array.of(bytes[placeIn(bytes)]! ^ 1)))
+    await site.expectEqualPeers()
+    expect(await site.scrub(PEER)).toMatch(/^the base snapshot is damaged[^\n]*$/)
+  })
+
   it('writes the record of the start of its chain again', async () => {
     const site = await Site.create()
     await site.put('a', '1')

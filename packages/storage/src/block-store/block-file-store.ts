@@ -6,13 +6,13 @@ import type { Disk, Logger, Random } from '@heddle/api/utilities'
 import { Mutex, removeMarkedFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { type BlockIndex, entryOf, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { BlockReader } from './block-reader.ts'
-import { readStart, type StoredStart, writeStart } from './chain-start.ts'
+import { readStart, START_FILE, type StoredStart, writeStart } from './chain-start.ts'
 import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
-import { indexedHeight, openIndex } from './open-index.ts'
+import { indexedEnd, openIndex } from './open-index.ts'
 import { Packer } from './packer.ts'
 import { recover } from './recover.ts'
-import { createSegment, type Segment, segmentIndexes, segmentPath } from './segment.ts'
-import { finishSplice, isSpliceUnfinished, splice } from './splice.ts'
+import { type BlockLocation, createSegment, type Segment, segmentIndexes, segmentPath } from './segment.ts'
+import { finishSplice, splice } from './splice.ts'
 import { survey } from './survey.ts'
 import { truncateFiles } from './truncate.ts'
 
@@ -45,6 +45,7 @@ const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheByt
  * a sync. A block becomes visible to `height` and `get` only once it is durable.
  */
 export class BlockFileStore implements BlockStore {
+  readonly repairs: string[] = []
   private readonly deps: BlockFileStoreDeps
   private readonly options: Required<BlockFilesOptions>
   private readonly index: BlockIndex
@@ -107,14 +108,19 @@ export class BlockFileStore implements BlockStore {
     given: BlockFilesOptions,
     onUnknownEnd: () => Promise<unknown>,
   ): Promise<BlockFileStore> {
-    const { disk, folder, logger, random } = deps
-    const start = await readStart(disk, folder)
-    const knownHeight = await indexedHeight(disk, folder, logger)
+    const { disk, folder, random } = deps
+    // The peer prunes the chain again, and so finds its start.
+    const start = await readStart(disk, folder).catch(async (error: unknown) => {
+      if (!(error instanceof BlockStoreError)) throw error
+      await disk.remove(`${folder}/${START_FILE}`)
+      return readStart(disk, folder)
+    })
+    const known = await indexedEnd(disk, folder)
     const scratch = `${folder}-repair`
     await disk.remove(`${scratch}-index`)
-    const index = await openIndex(disk, scratch, logger)
+    const index = await openIndex(disk, scratch)
     try {
-      const { gaps, end, isEndUnknown, empty, ...at } = await survey(disk, folder, start, knownHeight, index)
+      const { gaps, end, isEndUnknown, empty, ...at } = await survey(disk, folder, start, known, index)
       if (isEndUnknown) await onUnknownEnd()
       for (const [segment, base] of empty) {
         const path = segmentPath(folder, segment)
@@ -139,12 +145,15 @@ export class BlockFileStore implements BlockStore {
   private static async openIndexed(deps: BlockFileStoreDeps, options: Required<BlockFilesOptions>): Promise<BlockFileStore> {
     const { disk, folder, logger } = deps
     await disk.makeFolder(folder)
-    const index = deps.index ?? (await openIndex(disk, folder, logger))
+    const repairs: string[] = []
+    const index = deps.index ?? (await openIndex(disk, folder, (repair) => repairs.push(repair)))
     try {
-      if (await isSpliceUnfinished(disk, folder)) await finishSplice(disk, folder, index)
+      await finishSplice(disk, folder, index)
       const start = await readStart(disk, folder)
       const at = await recover(disk, folder, start, index, logger, (block, location) => index.add(entryOf(block, location)))
-      return new BlockFileStore(deps, options, index, start, at)
+      const store = new BlockFileStore(deps, options, index, start, at)
+      store.repairs.push(...repairs)
+      return store
     } catch (error) {
       await index.close()
       throw error
@@ -207,11 +216,12 @@ export class BlockFileStore implements BlockStore {
   }
 
   async *verify(): AsyncIterable<void> {
-    const { disk, folder, logger } = this.deps
-    await readStart(disk, folder).catch((err: unknown) => {
-      logger.warn({ err }, 'the record of the start of the chain is unreadable; writing it again')
-      return writeStart(disk, folder, this.start)
-    })
+    const { disk, folder } = this.deps
+    const { first } = this
+    if (first > 0 && (await readStart(disk, folder).catch(() => undefined))?.first !== first && this.first === first) {
+      await writeStart(disk, folder, this.start)
+      this.repairs.push('the record of the start of the chain was damaged, and is written again')
+    }
     yield* this.index.verify?.() ?? []
   }
 
@@ -225,7 +235,7 @@ export class BlockFileStore implements BlockStore {
     return found === null ? undefined : (found ?? (await this.get(blockNumber))?.data[txNumber])
   }
 
-  replace(blocks: readonly Block[]): Promise<void> {
+  replace(blocks: readonly Block[], end?: number): Promise<void> {
     return this.rewriting.run(async () => {
       this.check()
       const numbers = blocks.map(({ number }) => number)
@@ -233,13 +243,13 @@ export class BlockFileStore implements BlockStore {
         throw new BlockStoreError('LEDGER_OUT_OF_ORDER', `cannot replace the blocks ${numbers[0]} to ${numbers.at(-1)}`)
       while (this.rolling !== undefined) await this.rolling
       // Only a sealed file is rewritten, so that appends need not wait.
-      if (this.segment!.base <= numbers.at(-1)!) {
+      if (this.segment!.base < (end ?? numbers.at(-1)! + 1)) {
         this.rolling = this.roll(this.written)
         await this.rolling.catch((error: Error) => Promise.reject(this.writeFailed(this.written, error)))
         this.rolling = undefined
       }
       const { index, reader, start, options } = this
-      await splice({ ...this.deps, ...options, index, reader, start, lastSegment: this.segment!.index - 1 }, blocks)
+      await splice({ ...this.deps, ...options, index, reader, start, lastSegment: this.segment!.index - 1 }, blocks, end)
     })
   }
 
@@ -304,7 +314,7 @@ export class BlockFileStore implements BlockStore {
     const { disk, folder } = this.deps
     const { first } = start
     const isEmpty = this.nextNumber === this.first
-    const hasIds = !isEmpty && this.index.prunedBelow >= this.first
+    const hasIds = !isEmpty && this.index.prunedBelow >= this.first && this.damage === undefined
     if (first !== this.first) {
       if (!isEmpty && first === this.nextNumber && first !== this.segment!.base) await this.roll(first)
       // An empty store has a file if it crashed before its first block was written. That file names another first block.
@@ -313,7 +323,7 @@ export class BlockFileStore implements BlockStore {
         offset: SEGMENT_HEADER_BYTES,
       }
       const isFileStart = first === this.segment?.base
-      const location = isEmpty ? next : isFileStart ? { ...next, segment: next.segment - 1 } : this.index.block(first)
+      const location = isEmpty ? next : isFileStart ? { ...next, segment: next.segment - 1 } : this.placeOf(first)
       if (first < this.first || location === undefined) {
         const message = `cannot start the chain at block ${first}: it has blocks ${this.first} to ${this.nextNumber - 1}`
         throw new BlockStoreError('LEDGER_OUT_OF_ORDER', message, { block: first })
@@ -339,6 +349,13 @@ export class BlockFileStore implements BlockStore {
       this.reader.evict(index)
       await removeMarkedFile(disk, segmentPath(folder, index))
     }
+  }
+
+  /** A block that the index has lost is damaged, and its repair will begin the first file with it. */
+  private placeOf(number: number): Pick<BlockLocation, 'segment' | 'offset'> | undefined {
+    return (
+      this.index.block(number) ?? (this.has(number) ? { segment: this.start.segment, offset: SEGMENT_HEADER_BYTES } : undefined)
+    )
   }
 
   /** Closes the store, and removes the blocks from number `height` on. */

@@ -1,7 +1,7 @@
 import { type BlockStore, BlockStoreError } from '@heddle/api/block-store'
 import type { Block } from '@heddle/api/ledger'
 import type { Disk, Logger } from '@heddle/api/utilities'
-import { DiskError, displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { LRUCache } from 'lru-cache'
 import type { BlockIndex } from './block-index.ts'
 import { envelopeLength, readEnvelope } from './envelope-table.ts'
@@ -46,8 +46,8 @@ export class BlockReader {
   }
 
   get damage(): BlockStore['damage'] {
-    for (const [block, message] of this.damaged) if (block >= this.deps.first()) return { block, message }
-    return undefined
+    const block = Math.min(...this.damaged.keys().filter((each) => each >= this.deps.first()))
+    return Number.isFinite(block) ? { block, message: this.damaged.get(block)! } : undefined
   }
 
   /** @param use with `once`, a block that is read from its file is not added to the cache */
@@ -162,13 +162,10 @@ export class BlockReader {
     const { disk, folder } = this.deps
     const path = displayPath(disk, segmentPath(folder, index))
     const segment = await openSegment(disk, folder, index).catch((cause: unknown) => {
-      const isMissing = cause instanceof DiskError && cause.code === 'DISK_NOT_FOUND'
       // The node itself has written this file, or has opened it before.
-      const isUnknown = cause instanceof BlockStoreError && cause.code === 'LEDGER_FORMAT_UNKNOWN'
-      if (!isMissing && !isUnknown) throw cause
+      if (!(cause instanceof BlockStoreError && cause.code === 'LEDGER_FORMAT_UNKNOWN')) throw cause
     })
-    if (segment === undefined)
-      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} is missing or has no valid header`, { path })
+    if (segment === undefined) throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} has no valid header`, { path })
     return segment
   }
 }

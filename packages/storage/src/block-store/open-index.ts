@@ -1,13 +1,13 @@
 import { BlockStoreError } from '@heddle/api/block-store'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
-import { type Disk, DiskError, type Logger } from '@heddle/api/utilities'
+import { type Disk, DiskError } from '@heddle/api/utilities'
 import type { LevelFailure } from '../level/level-store.ts'
 import type { BlockIndex } from './block-index.ts'
 import type { LevelBlockIndex } from './level-index.ts'
 import { MemoryBlockIndex } from './memory-index.ts'
 
-/** Opens the index of the block files in a folder. One that is unusable is replaced by an empty one. */
-export async function openIndex(disk: Disk, folder: string, logger: Logger): Promise<BlockIndex> {
+/** Opens the index of the block files in a folder. One that is unusable is reported, and replaced by an empty one. */
+export async function openIndex(disk: Disk, folder: string, report: (repair: string) => void = () => {}): Promise<BlockIndex> {
   const path = disk.realPath(`${folder}-index`)
   if (path === undefined) return new MemoryBlockIndex()
   // LevelDB's native code is loaded on demand.
@@ -24,7 +24,7 @@ export async function openIndex(disk: Disk, folder: string, logger: Logger): Pro
     throw new DiskError(code, `the block index ${path} cannot be opened: ${message}`, { folder: path }, options)
   }
   if (index !== undefined) return index
-  logger.warn({ folder: path }, 'the block index is unusable; rebuilding it from the block files')
+  report('the block index was unusable, and is rebuilt from the blocks')
   await disk.remove(`${folder}-index`)
   const fresh = await Level.open(path)
   if (fresh === undefined)
@@ -32,13 +32,13 @@ export async function openIndex(disk: Disk, folder: string, logger: Logger): Pro
   return fresh
 }
 
-/** Returns the height of the index of a closed store, or 0 if the index does not bear it out. */
-export async function indexedHeight(disk: Disk, folder: string, logger: Logger): Promise<number> {
-  const index = await openIndex(disk, folder, logger)
+/** Returns the height and the last file of a closed store according to its index, or zeros if that does not bear them out. */
+export async function indexedEnd(disk: Disk, folder: string): Promise<{ height: number; segment: number }> {
+  const index = await openIndex(disk, folder)
   try {
-    return index.block(index.height - 1) === undefined ? 0 : index.height
+    return { height: index.height, segment: index.block(index.height - 1)!.segment }
   } catch {
-    return 0
+    return { height: 0, segment: 0 }
   } finally {
     await index.close().catch(() => {})
   }

@@ -7,6 +7,7 @@ import type { StoredStart } from './chain-start.ts'
 import { blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
 import { unpackFile } from './packer.ts'
 import {
+  asDamage,
   type BlockLocation,
   corrupt,
   decodeBlock,
@@ -76,7 +77,9 @@ export async function recover(
       // A killed process may have left blocks in the page cache only. Sync them before the index can persist their entries.
       if (isLast) await segment.file.datasync()
       const layout = blockFrames(segment.salt)
-      for await (const { number, length, body, end } of scanFrames(segment.file, layout, offset)) {
+      const { file } = segment
+      const readable = { size: file.size, read: (at: number, length: number) => file.read(at, length).catch(asDamage) }
+      for await (const { number, length, body, end } of scanFrames(readable, layout, offset)) {
         if (number !== height) break
         const block = decodeBlock(segment, offset, number, body)
         if (lastHash !== undefined && Buffer.compare(block.header.previousHash, lastHash) !== 0) {
@@ -90,7 +93,7 @@ export async function recover(
       const { size } = segment.file
       if (segment.isPacked && offset === size) continue
       // Only the last file can have a torn tail: each file is fully synced before the next is created.
-      const tail = isLast || offset === size ? await repairTail(segment.file, layout, offset, height) : 'corrupt'
+      const tail = isLast || offset === size ? await repairTail(file, layout, offset, height).catch(asDamage) : 'corrupt'
       if (tail === 'corrupt') throw corrupt(segment, offset, height, offset === size ? 'is missing' : undefined)
       if (tail === 'torn')
         logger.warn(

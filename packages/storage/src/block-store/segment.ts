@@ -1,6 +1,7 @@
 import { BlockStoreError } from '@heddle/api/block-store'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
 import { decodeSegmentHeader, type SegmentHeader } from '@heddle/api/internal/files/segment-file'
+import { isUnreadable } from '@heddle/api/internal/files/unreadable'
 import { Block } from '@heddle/api/ledger'
 import { defaultDecodeLimits } from '@heddle/api/model'
 import type { Disk, Random } from '@heddle/api/utilities'
@@ -8,6 +9,7 @@ import {
   asBuffer,
   createSegmentFile,
   displayPath,
+  durableMarkPath,
   openSegmentFile,
   SEGMENT_HEADER_BYTES,
   type SegmentFile,
@@ -41,12 +43,20 @@ export function segmentPath(folder: string, index: number): string {
 /** Returns the index after that of the last segment. Throws LEDGER_BLOCKS_LOST if the indexes from `first` on have a gap. */
 export async function segmentsEnd(disk: Disk, folder: string, first: number): Promise<number> {
   const indexes = (await segmentIndexes(disk, folder)).filter((index) => index >= first)
+  const end = first + indexes.length
   const gap = indexes.findIndex((index, i) => index !== first + i)
-  if (gap >= 0) {
-    const path = displayPath(disk, segmentPath(folder, first + gap))
-    throw new BlockStoreError('LEDGER_BLOCKS_LOST', `the block file ${path} is missing`, { path })
+  if (gap < 0 && (await markedEnd(disk, folder, end)) === end) return end
+  const path = displayPath(disk, segmentPath(folder, gap < 0 ? end : first + gap))
+  throw new BlockStoreError('LEDGER_BLOCKS_LOST', `the block file ${path} is missing`, { path })
+}
+
+/** Returns the index after the lost files from `from` on whose durable marks are left. The index may not know their blocks yet. */
+export async function markedEnd(disk: Disk, folder: string, from: number): Promise<number> {
+  for (let end = from; ; end++) {
+    const path = segmentPath(folder, end)
+    // A running node may have begun the file since the caller listed them.
+    if (!(await disk.exists(durableMarkPath(path))) || (await disk.exists(path))) return end
   }
-  return first + indexes.length
 }
 
 export async function segmentIndexes(disk: Disk, folder: string): Promise<number[]> {
@@ -66,10 +76,15 @@ export async function createSegment(disk: Disk, folder: string, index: number, f
 export async function openSegment(disk: Disk, folder: string, index: number): Promise<Segment | undefined> {
   const path = displayPath(disk, segmentPath(folder, index))
   const opened = await openSegmentFile(disk, segmentPath(folder, index), BLOCK_FILE_FORMAT, path).catch((error: unknown) =>
-    isUnknownFormat(error) ? openPacked(disk, segmentPath(folder, index), error) : Promise.reject(error),
+    isUnknownFormat(error) ? openPacked(disk, segmentPath(folder, index), error).catch(asDamage) : asDamage(error),
   )
   if (opened === 'corrupt') throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} has no valid header`, { path, offset: 0 })
   return opened === 'torn' ? undefined : { ...opened, index, path }
+}
+
+/** Rethrows the error of a read of block files, as damage if they are unreadable. */
+export function asDamage(error: unknown): never {
+  throw isUnreadable(error) ? new BlockStoreError('LEDGER_BLOCK_CORRUPT', error.message, { path: error.data.path }) : error
 }
 
 /** Whether `openSegmentFile` has failed because the file is packed. */
@@ -122,7 +137,7 @@ export async function readBlock(segment: Segment, { offset, length }: BlockLocat
     const data = { path: segment.path, offset, block: number }
     throw new BlockStoreError('LEDGER_BLOCKS_LOST', `${segment.path} ends before the end of block ${number}`, data)
   }
-  const frame = await segment.file.read(offset, FRAME_HEADER_BYTES + length)
+  const frame = await segment.file.read(offset, FRAME_HEADER_BYTES + length).catch(asDamage)
   const layout = blockFrames(segment.salt)
   const header = decodeFrameHeader(layout, frame, offset)
   if (header?.length !== length || header.number !== number || !layout.isIntact(asBuffer(frame))) {

@@ -1,11 +1,11 @@
 // Replaces damaged blocks in sealed files. A copy may have other signatures and so another length, which moves the later blocks of its file.
 // Their new places are recorded before the file is replaced, and the next start applies them to the index if the replacement has happened.
 
-import { crc32 } from 'node:zlib'
+import { readCheckedJson, writeCheckedJson } from '@heddle/api/internal/files/checked-json'
 import { encodeSegmentHeader, newSalt } from '@heddle/api/internal/files/segment-file'
-import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import { zeroingUnreadable } from '@heddle/api/internal/files/unreadable'
 import type { Block } from '@heddle/api/ledger'
-import { type Disk, durableMarkPath, type Random, readFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { type Disk, durableMarkPath, type Random, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import type { BlockIndex } from './block-index.ts'
 import type { BlockReader } from './block-reader.ts'
 import type { StoredStart } from './chain-start.ts'
@@ -15,7 +15,6 @@ import type { ReadableFile } from './packed-file.ts'
 import { replaceFile } from './packer.ts'
 import { type BlockLocation, openSegment, segmentPath } from './segment.ts'
 
-/** A line of JSON and the line's CRC-32. */
 const MOVES_FILE = 'moves'
 /** The search for the later blocks of a file ends after this many that the index does not place there. */
 const MAX_INDEX_GAP = 1000
@@ -35,27 +34,29 @@ export interface SpliceDeps {
   readonly reader: BlockReader
   readonly start: StoredStart
   readonly compress: boolean
+  readonly segmentBytes: number
   /** The last file that may hold one of the blocks. It is sealed. */
   readonly lastSegment: number
 }
 
 /** See `BlockStore.replace`. The index entries of the damaged blocks may be the damage, so only those of their neighbors are trusted. */
-export async function splice(deps: SpliceDeps, blocks: readonly Block[]): Promise<void> {
+export async function splice(deps: SpliceDeps, blocks: readonly Block[], end = blocks.at(-1)!.number + 1): Promise<void> {
   const { disk, folder, index, reader, start } = deps
   const [from, after] = [blocks[0]!.number, blocks.at(-1)!.number + 1]
-  const [previous, next] = [from > start.first ? index.block(from - 1) : undefined, index.block(after)]
+  const [previous, next] = [from > start.first ? index.block(from - 1) : undefined, index.block(end)]
   const [first, last] = [previous?.segment ?? start.segment, Math.min(next?.segment ?? deps.lastSegment, deps.lastSegment)]
-  let at = first
-  const bySegment = Map.groupBy(blocks, ({ number }) => {
-    const claimed = index.block(number)?.segment ?? at
-    if (claimed > at && claimed <= last) at = claimed
+  const kept = previous === undefined ? 0 : previous.offset + FRAME_HEADER_BYTES + previous.length
+  // The first file that changes gets a block, and is written last. A crash thus leaves a gap, which the next repair fills.
+  let [at, size] = kept > 0 && first < last && kept === (await reader.segment(first)).file.size ? [first + 1, 0] : [first, kept]
+  const bySegment = Map.groupBy(blocks, (block) => {
+    if (size >= deps.segmentBytes && at < last && block.number > from) [at, size] = [at + 1, 0]
+    size += FRAME_HEADER_BYTES + block.encodedParts().reduce((sum, { length }) => sum + length, 0)
     return at
   })
-  // Blocks that the index has lost move to an earlier file. In this order a crash leaves a gap, which the next repair fills, and no overlap.
-  for (let segment = last, base = after; segment >= first; segment--) {
+  for (let segment = after === end ? last : at, base = after; segment >= first; segment--) {
     const own = bySegment.get(segment) ?? []
     base -= own.length
-    const head = previous?.segment === segment ? previous.offset + FRAME_HEADER_BYTES + previous.length : 0
+    const head = segment === first ? kept : 0
     const tail = next?.segment === segment ? next.offset : undefined
     const old = head > 0 || tail !== undefined ? await reader.segment(segment) : undefined
     if (own.length === 0 && (head === old?.file.size || tail === SEGMENT_HEADER_BYTES)) continue
@@ -76,15 +77,13 @@ export async function splice(deps: SpliceDeps, blocks: readonly Block[]): Promis
     parts.push(bytesOf(Buffer.concat(frames)))
     if (tail !== undefined) {
       parts.push(rangeOf(reader, segment, tail, old!.file.size))
-      for (let number = after, gap = 0; offset !== tail && gap < MAX_INDEX_GAP; number++) {
+      for (let number = end, gap = 0; offset !== tail && gap < MAX_INDEX_GAP; number++) {
         const location = index.block(number)
         gap = location?.segment === segment ? 0 : gap + 1
         if (gap === 0) locations.push([number, { ...location!, offset: location!.offset + offset - tail }])
       }
     }
-    const moves: Moves = { segment, size: sizeOf(), locations }
-    const json = JSON.stringify(moves)
-    await writeAtomic(disk, `${folder}/${MOVES_FILE}`, Buffer.from(`${json}\n${crc32(json)}`))
+    await writeCheckedJson(disk, `${folder}/${MOVES_FILE}`, { segment, size: sizeOf(), locations } satisfies Moves)
     await replaceFile(disk, folder, segment, joined(parts), deps.compress, (rename) =>
       reader.moving(async () => {
         await disk.remove(durableMarkPath(segmentPath(folder, segment)))
@@ -99,23 +98,16 @@ export async function splice(deps: SpliceDeps, blocks: readonly Block[]): Promis
   }
 }
 
-/** Completes a replacement that a crash has interrupted. */
+/** Completes a replacement that a crash has interrupted. Only a real file system keeps an index. */
 export async function finishSplice(disk: Disk, folder: string, index: BlockIndex): Promise<void> {
-  const [json = '', checksum] = (await readFile(disk, `${folder}/${MOVES_FILE}`)).toString().split('\n')
-  if (checksum === `${crc32(json)}`) {
-    const { segment, size, locations } = JSON.parse(json) as Moves
-    const opened = await openSegment(disk, folder, segment).catch(() => undefined)
-    const isReplaced = opened?.file.size === size
-    await opened?.file.close()
-    if (isReplaced) await index.relocate(locations.filter(([number]) => number < index.height))
-  }
-  await disk.remove(`${folder}/${MOVES_FILE}`)
+  const path = `${folder}/${MOVES_FILE}`
+  if (disk.realPath(folder) === undefined || !(await disk.exists(path))) return
+  const moves = await readCheckedJson<Moves>(disk, path)
+  const opened = moves && (await openSegment(disk, folder, moves.segment).catch(() => undefined))
+  await opened?.file.close()
+  if (moves && opened?.file.size === moves.size) await index.relocate(moves.locations.filter(([number]) => number < index.height))
+  await disk.remove(path)
   await disk.syncFolder(folder)
-}
-
-/** Whether `finishSplice` has work. Only a real file system keeps an index. */
-export async function isSpliceUnfinished(disk: Disk, folder: string): Promise<boolean> {
-  return disk.realPath(folder) !== undefined && disk.exists(`${folder}/${MOVES_FILE}`)
 }
 
 function bytesOf(bytes: Uint8Array): ReadableFile {
@@ -123,7 +115,10 @@ function bytesOf(bytes: Uint8Array): ReadableFile {
 }
 
 function rangeOf(reader: BlockReader, segment: number, start: number, end: number): ReadableFile {
-  return { size: end - start, read: async (offset, length) => (await reader.segment(segment)).file.read(start + offset, length) }
+  return {
+    size: end - start,
+    read: async (offset, length) => zeroingUnreadable((await reader.segment(segment)).file).read(start + offset, length),
+  }
 }
 
 function joined(parts: readonly ReadableFile[]): ReadableFile {

@@ -1,9 +1,10 @@
 import { decodeFrameHeader, searchFrames } from '@heddle/api/internal/files/frame-scanner'
+import { unlessUnreadable, zeroingUnreadable } from '@heddle/api/internal/files/unreadable'
 import { type Disk, repairTail, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { type BlockIndex, entryOf } from './block-index.ts'
 import type { StoredStart } from './chain-start.ts'
 import { blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
-import { decodeBlock, openSegment, segmentIndexes } from './segment.ts'
+import { decodeBlock, markedEnd, openSegment, segmentIndexes } from './segment.ts'
 
 /** What is left of a chain. */
 export interface DamagedChain {
@@ -23,16 +24,17 @@ export interface DamagedChain {
 /**
  * Adds every intact block to an empty index. Unlike `recover`, it goes on after damage.
  *
- * @param knownHeight a height that the chain has had. Files that have lost their end do not say how many blocks that had.
+ * @param known a height that the chain has had, and its last file then. Files that have lost their end do not say how many blocks that had.
  */
 export async function survey(
   disk: Disk,
   folder: string,
   start: StoredStart,
-  knownHeight: number,
+  { height: knownHeight, segment: knownSegment }: { readonly height: number; readonly segment: number },
   index: BlockIndex,
 ): Promise<DamagedChain> {
-  const last = Math.max(start.segment, ...(await segmentIndexes(disk, folder)))
+  const listed = Math.max(start.segment, knownSegment, ...(await segmentIndexes(disk, folder)))
+  const last = (await markedEnd(disk, folder, listed + 1)) - 1
   const gaps: number[] = []
   let [height, lastHash]: [number, Uint8Array | undefined] = [start.first, undefined]
   const empty: (readonly [number, number])[] = []
@@ -47,7 +49,7 @@ export async function survey(
   }
   for (let at = start.segment; at <= last; at++) {
     const segment = await openSegment(disk, folder, at).catch((error: { code?: string }) =>
-      error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'DISK_NOT_FOUND' ? null : Promise.reject(error),
+      error.code === 'LEDGER_BLOCK_CORRUPT' ? null : Promise.reject(error),
     )
     if (!segment) {
       unread.push(at)
@@ -62,9 +64,12 @@ export async function survey(
       const { file } = segment
       const layout = blockFrames(segment.salt)
       const canBeTorn = at === last && !segment.isPacked
+      const readable = zeroingUnreadable(file)
       let end = SEGMENT_HEADER_BYTES
-      for await (const { number, offset, length, body, end: next } of searchFrames(file, layout, end)) {
-        if (offset > end && canBeTorn && (await repairTail(file, layout, end, height)) !== 'corrupt') break
+      const isTailDamaged = async () =>
+        ((await unlessUnreadable(repairTail(file, layout, end, height))) ?? 'corrupt') === 'corrupt'
+      for await (const { number, offset, length, body, end: next } of searchFrames(readable, layout, end)) {
+        if (offset > end && canBeTorn && !(await isTailDamaged())) break
         end = next
         if (number < height) continue
         skipTo(number)
@@ -73,8 +78,8 @@ export async function survey(
         lastHash = block.hash()
         height++
       }
-      if (!canBeTorn || (await repairTail(file, layout, end, height)) !== 'corrupt') continue
-      const header = decodeFrameHeader(layout, await file.read(end, Math.min(FRAME_HEADER_BYTES, file.size - end)), end)
+      if (!canBeTorn || !(await isTailDamaged())) continue
+      const header = decodeFrameHeader(layout, await readable.read(end, Math.min(FRAME_HEADER_BYTES, file.size - end)), end)
       isEndUnknown = header?.number !== height || end + FRAME_HEADER_BYTES + header.length !== file.durableSize
       skipTo(height + 1)
     } finally {

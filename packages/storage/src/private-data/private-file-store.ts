@@ -1,15 +1,16 @@
 import { folderOf, temporaryPath } from '@heddle/api/internal/files/path'
+import { isUnreadable, unlessUnreadable, zeroingUnreadable } from '@heddle/api/internal/files/unreadable'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
 import { bytes, decoded, embed, message, repeated, string, uint32 } from '@heddle/api/model'
 import type { Disk, Random } from '@heddle/api/utilities'
 import {
+  asBuffer,
   createSegmentFile,
   displayPath,
   durableMarkPath,
   Mutex,
   messageOf,
   openSegmentFile,
-  readFile,
   readFrame,
   repairTail,
   SEGMENT_HEADER_BYTES,
@@ -19,6 +20,7 @@ import {
 } from '@heddle/api/utilities'
 import { blockFrames, encodeFrameHeader } from '../block-store/frame.ts'
 import { PrivateStoreError } from './errors.ts'
+import { FileRegister } from './file-register.ts'
 import { salvageFrames } from './salvage.ts'
 
 /** The number of blocks that share a file. Erasure rewrites whole files. */
@@ -55,6 +57,9 @@ export class PrivateFileStore implements PrivateDataStore {
   /** The first block of a file that does not exist. Readers ask for block after block, and most have no private data. */
   private absent: number | undefined
   private failure: PrivateStoreError | undefined
+  private register: FileRegister | undefined
+  /** The first blocks of the files that await an audit. */
+  private readonly salvaged = new Set<number>()
 
   constructor(disk: Disk, folder: string, random: Random) {
     this.disk = disk
@@ -102,14 +107,27 @@ export class PrivateFileStore implements PrivateDataStore {
     await Promise.all([...files].map(([base, blocks]) => this.run(() => this.rewrite(base, new Map(blocks)))))
   }
 
-  salvage(
-    blockNumber: number,
-    sift: Parameters<NonNullable<PrivateDataStore['salvage']>>[1],
-  ): Promise<readonly [number, number]> {
+  async auditSalvaged(audit: (first: number, last: number) => Promise<boolean>): Promise<void> {
+    const register = this.register ?? (await this.run(() => this.openRegister()))
+    for (const base of [...this.salvaged]) {
+      // The audit may salvage the file again.
+      this.salvaged.delete(base)
+      let isDone = false
+      try {
+        isDone = await audit(base, base + BLOCKS_PER_FILE - 1)
+      } finally {
+        if (!isDone) this.salvaged.add(base)
+      }
+      if (isDone) await this.run(async () => this.salvaged.has(base) || register.markAudited(privateFileName(base)))
+    }
+  }
+
+  salvage(blockNumber: number, sift: Parameters<NonNullable<PrivateDataStore['salvage']>>[1]): Promise<void> {
     const base = baseOf(blockNumber)
     return this.run(async () => {
+      await this.markSalvaged(base)
       await this.evict(base)
-      const { intact, doubtful } = await salvageFrames(await readFile(this.disk, this.pathOf(base)))
+      const { intact, doubtful } = await salvageFrames(await this.readRemains(base))
       const setsIn = (body?: Uint8Array) => (body && decoded(() => WriteSets.decode(body).sets)) ?? []
       const offer = async (number: number, sets: readonly BlockWriteSet[]): Promise<boolean> => {
         const genuine = baseOf(number) === base ? await sift(number, sets) : []
@@ -127,7 +145,6 @@ export class PrivateFileStore implements PrivateDataStore {
       // A frame's block number may be the damage, so each block is tried. A block that cannot be read is skipped.
       for (let i = 0; strays.length > 0 && i < BLOCKS_PER_FILE; i++) await offer(base + i, strays).catch(() => {})
       await this.writeFile(base, async (number) => intact.get(number))
-      return [base, base + BLOCKS_PER_FILE - 1]
     })
   }
 
@@ -140,6 +157,30 @@ export class PrivateFileStore implements PrivateDataStore {
 
   private run<T>(task: () => Promise<T>): Promise<T> {
     return this.mutex.run(() => (this.failure === undefined ? task() : Promise.reject(this.failure)))
+  }
+
+  /** Registers the files of release 0.5 or of a backup, and puts empty ones in the place of those that are lost. */
+  private async openRegister(): Promise<FileRegister> {
+    if (this.register !== undefined) return this.register
+    const register = await FileRegister.open(this.disk, this.folder)
+    const names = new Set(
+      (await this.disk.list(this.folder)).filter((name) => name === privateFileName(Number.parseInt(name, 10))),
+    )
+    await register.add(...names)
+    this.register = register
+    for (const name of register.salvaged) this.salvaged.add(Number.parseInt(name, 10))
+    for (const name of register.files) if (!names.has(name)) await this.replaceLost(Number.parseInt(name, 10))
+    return register
+  }
+
+  private async markSalvaged(base: number): Promise<void> {
+    await (await this.openRegister()).markSalvaged(privateFileName(base))
+    this.salvaged.add(base)
+  }
+
+  private async replaceLost(base: number): Promise<Segment> {
+    await this.markSalvaged(base)
+    return this.create(base)
   }
 
   private async rewrite(base: number, replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void> {
@@ -172,23 +213,35 @@ export class PrivateFileStore implements PrivateDataStore {
 
   private async read(segment: Segment, blockNumber: number): Promise<Uint8Array> {
     const offset = segment.offsets.get(blockNumber)!
-    const frame = await readFrame(segment.file, blockFrames(segment.salt), offset)
+    const frame = await unlessUnreadable(readFrame(segment.file, blockFrames(segment.salt), offset))
     if (frame === undefined) throw this.corrupt(segment.base, offset)
     return frame.body
   }
 
+  private async readRemains(base: number): Promise<Buffer> {
+    const file = await unlessUnreadable(this.disk.open(this.pathOf(base)))
+    if (file === undefined) return Buffer.alloc(0)
+    return asBuffer(
+      await zeroingUnreadable(file)
+        .read(0, file.size)
+        .finally(() => file.close()),
+    )
+  }
+
   /** Opens a file, and truncates a write that a crash interrupted. Returns undefined if there is no file. */
   private async open(base: number): Promise<Segment | undefined> {
+    const isRegistered = (await this.openRegister()).has(privateFileName(base))
     const known = this.segments.get(base)
     if (known !== undefined) return this.remember(known)
     const path = this.pathOf(base)
     if (base === this.absent || !(await this.disk.exists(path))) {
+      if (isRegistered) return this.replaceLost(base)
       this.absent = base
       return undefined
     }
-    const opened = await openSegmentFile(this.disk, path, PRIVATE_FILE_FORMAT, displayPath(this.disk, path))
+    const opened = await unlessUnreadable(openSegmentFile(this.disk, path, PRIVATE_FILE_FORMAT, displayPath(this.disk, path)))
     if (opened === 'torn') return undefined
-    if (opened === 'corrupt') throw this.corrupt(base, 0)
+    if (opened === 'corrupt' || opened === undefined) throw this.corrupt(base, 0)
     const { file, salt } = opened
     const offsets = new Map<number, number>()
     try {
@@ -200,7 +253,7 @@ export class PrivateFileStore implements PrivateDataStore {
       if ((await repairTail(file, blockFrames(salt), end, end)) === 'corrupt') throw this.corrupt(base, end)
     } catch (error) {
       await file.close()
-      throw error
+      throw isUnreadable(error) ? this.corrupt(base, 0) : error
     }
     return this.remember({ ...opened, offsets })
   }
@@ -209,10 +262,10 @@ export class PrivateFileStore implements PrivateDataStore {
     this.absent = undefined
     await this.disk.makeFolder(this.folder)
     await this.disk.syncFolder(folderOf(this.folder))
-    return this.remember({
-      ...(await createSegmentFile(this.disk, this.pathOf(base), PRIVATE_FILE_FORMAT, base, this.random)),
-      offsets: new Map(),
-    })
+    const created = await createSegmentFile(this.disk, this.pathOf(base), PRIVATE_FILE_FORMAT, base, this.random)
+    const segment = await this.remember({ ...created, offsets: new Map() })
+    await this.register!.add(privateFileName(base))
+    return segment
   }
 
   private async remember(segment: Segment): Promise<Segment> {

@@ -126,12 +126,17 @@ const rules: Rules<PrivateDataSubject> = {
     await assertHas(store, 9000, [])
   },
 
-  'salvage keeps what is intact, and returns a range with its block': async ({ store }) => {
+  'salvage keeps what is intact, and has a range with its block audited': async ({ store }) => {
     const data = new RandomData('salvage')
     for (const block of [5, 1000]) {
       const sets = writeSets(data, 2)
       await store.put(block, sets)
-      const [first, last] = (await store.salvage?.(block, async () => [])) ?? [block, block]
+      await store.salvage?.(block, async () => [])
+      let [first, last] = store.auditSalvaged ? [-1, -1] : [block, block]
+      await store.auditSalvaged?.(async (...range) => {
+        ;[first, last] = range
+        return true
+      })
       assert.ok(first <= block && block <= last, `blocks ${first} to ${last} do not include ${block}`)
       await assertHas(store, block, sets)
     }

@@ -108,11 +108,7 @@ export class PeerLedger {
   private committing = false
   private failure: Error | undefined
 
-  private constructor(
-    parts: PeerLedgerDeps,
-    /** @internal The ranges of blocks whose private data was salvaged from a damaged file, and has not been audited since. */
-    readonly salvaged: (readonly [first: number, last: number])[],
-  ) {
+  private constructor(parts: PeerLedgerDeps) {
     this.channel = parts.channel
     this.blocks = parts.blocks
     this.state = parts.state
@@ -135,9 +131,8 @@ export class PeerLedger {
    * @throws PeerLedgerError PEER_LEDGER_STATE_AHEAD, PEER_LEDGER_STATE_FOREIGN, PEER_LEDGER_NOT_VALIDATED
    */
   static async open(given: PeerLedgerDeps): Promise<PeerLedger> {
-    const salvaged: PeerLedger['salvaged'] = []
-    const parts = { ...given, privateStore: salvagingStore(given.privateStore, given, (range) => salvaged.push(range)) }
-    const ledger = new PeerLedger(parts, salvaged)
+    const parts = { ...given, privateStore: salvagingStore(given.privateStore, given) }
+    const ledger = new PeerLedger(parts)
     if (parts.base !== undefined) await ledger.restore(parts.base, parts)
     await ledger.recover(parts)
     await ledger.privateData.start()

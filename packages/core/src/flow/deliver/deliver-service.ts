@@ -137,21 +137,14 @@ export class DeliverService {
    */
   private reader(config: ChannelConfig, serialized: Uint8Array, isHeadersOnly = false, isProbe = false): Identity {
     const identity = memberOf(config, serialized, 'reader', this.deps.clock.now())
-    if (this.deps.authorize !== undefined) {
-      try {
-        this.deps.authorize(config, identity, isHeadersOnly)
-      } catch (cause) {
-        if (!(cause instanceof HeddleError)) throw cause
-        throw new OrderError('ORDER_FORBIDDEN', messageOf(cause), { reason: cause.code }, { cause })
-      }
-      return identity
+    if (this.deps.authorize === undefined) checkReader(config, identity, isProbe)
+    try {
+      this.deps.authorize?.(config, identity, isHeadersOnly)
+    } catch (cause) {
+      if (!(cause instanceof HeddleError)) throw cause
+      throw new OrderError('ORDER_FORBIDDEN', messageOf(cause), { reason: cause.code }, { cause })
     }
-    const policy = config.ordering.maintenance && !isProbe ? '/Channel/Orderer/Readers' : '/Channel/Readers'
-    if (config.policies.policy(policy)?.evaluate([identity]) === true) return identity
-    throw new OrderError('ORDER_FORBIDDEN', `the reader (${identity.mspId}) does not satisfy ${policy}`, {
-      mspId: identity.mspId,
-      policy,
-    })
+    return identity
   }
 
   private position(position: SeekPosition | undefined): number {
@@ -171,6 +164,14 @@ export class DeliverService {
       ...(this.deps.isRecovering?.() === true && { isRecovering: true }),
     })
   }
+}
+
+/** @throws OrderError ORDER_FORBIDDEN if an orderer would not send blocks to a member */
+export function checkReader(config: ChannelConfig, identity: Identity, isProbe = false): void {
+  const policy = config.ordering.maintenance && !isProbe ? '/Channel/Orderer/Readers' : '/Channel/Readers'
+  if (config.policies.policy(policy)?.evaluate([identity]) === true) return
+  const { mspId } = identity
+  throw new OrderError('ORDER_FORBIDDEN', `the reader (${mspId}) does not satisfy ${policy}`, { mspId, policy })
 }
 
 /** Returns a block without its transactions. A config block stays complete, since the reader needs it to verify later headers. */

@@ -229,6 +229,11 @@ export class PrivateLedger {
     }
   }
 
+  /** See `PrivateDataStore.auditSalvaged`. */
+  async auditSalvaged(audit: (first: number, last: number) => Promise<boolean>): Promise<void> {
+    await this.deps.store.auditSalvaged?.(audit)
+  }
+
   /** Like `audit`, for the current values of some keys whose blocks are pruned. A rebuild of the state needs them in the store. */
   auditPruned(name: CollectionName, keys: readonly string[], lastPruned: number): Promise<boolean> {
     const { store, state } = this.deps

@@ -11,13 +11,10 @@ import { BlockWrites, decodeWriteSet, expectedHashes, matches, setId } from './w
 /**
  * Returns a store that keeps what is genuine in a damaged file and goes on, so that damage stops neither a commit nor a start. Genuine is
  * what matches the hashes in its block or, if that is pruned, the current hash in the state.
- *
- * @param salvaged called with the first and the last block that may have lost data
  */
 export function salvagingStore(
   store: PrivateDataStore,
   { blocks, state }: { readonly blocks: BlockStore; readonly state: StateReader },
-  salvaged: (range: readonly [number, number]) => void,
 ): PrivateDataStore {
   async function sift(blockNumber: number, sets: readonly BlockWriteSet[]): Promise<BlockWriteSet[]> {
     const block = await blocks.get(blockNumber)
@@ -49,7 +46,7 @@ export function salvagingStore(
         const { code, data } = error as HeddleError
         if (code !== 'PRIVATE_STORE_CORRUPT' || store.salvage === undefined || data.block === last) throw error
         last = data.block
-        salvaged(await store.salvage(data.block as number, sift))
+        await store.salvage(data.block as number, sift)
       }
     }
   }

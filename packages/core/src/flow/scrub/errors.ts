@@ -45,3 +45,13 @@ export function damagedStore(error: unknown): DerivedStore | undefined {
 export function isBlockDamage(error: unknown): boolean {
   return error instanceof HeddleError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
 }
+
+/** Names a range of blocks, with the verb that fits it. */
+export function describeBlocks(from: number, to: number, singular: string, plural: string): string {
+  return from === to ? `block ${from} ${singular}` : `blocks ${from} to ${to} ${plural}`
+}
+
+export function notRepaired(from: number, to: number, reason: string): ScrubError {
+  const message = `${describeBlocks(from, to, 'is', 'are')} damaged, and ${reason}`
+  return new ScrubError('SCRUB_BLOCK_NOT_REPAIRED', message, { block: from })
+}

@@ -2,7 +2,7 @@ import type { IdentityProvider } from '@heddle/api'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
 import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
 import { type Block, validationCodeName } from '@heddle/api/ledger'
-import { DiskError, messageOf } from '@heddle/api/utilities'
+import { messageOf } from '@heddle/api/utilities'
 import { commitHashIn } from '../commit/commit-hash.ts'
 import type { PeerLedger } from '../commit/peer-ledger.ts'
 import { SnapshotError } from '../snapshot/errors.ts'
@@ -10,24 +10,15 @@ import type { SnapshotInfo } from '../snapshot/format.ts'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
 import { snapshotHash } from '../snapshot/snapshot-writer.ts'
 import { replay } from '../validate/replay.ts'
-import { dropDamagedBaseBlock } from './base-block.ts'
-import type { Run } from './block-repair.ts'
+import { type BlockRepairDeps, intactBlock } from './block-repair.ts'
 import { checkPrunedIds, hasUsedId } from './check-index.ts'
 import { replayCheckingReads } from './check-reads.ts'
 import { checkValuesExist, comparePage, compareValues, isHashes, keyDamaged } from './compare-states.ts'
-import { damagedStore, ScrubError, storeDamaged } from './errors.ts'
+import { ScrubError, storeDamaged } from './errors.ts'
 import { ReferenceState, type ScratchState } from './reference-state.ts'
 import type { ScrubRecord } from './scrub-record.ts'
 import type { LedgerScrub, Scrubber, ScrubStatus } from './scrubber.ts'
-import {
-  type BlockOutcome,
-  flagsOf,
-  guessOutcome,
-  hashAfter,
-  hashBefore,
-  withResults,
-  withValidatedResults,
-} from './stored-results.ts'
+import { type BlockOutcome, flagsOf, hashAfter, hashBefore } from './stored-results.ts'
 
 /** A key of a position with this prefix is one of the private values of a namespace, and not of its hashes, whose keys are in hex. */
 const VALUES = 'values '
@@ -36,15 +27,15 @@ type Progress = NonNullable<ScrubStatus['progress']>
 
 export interface PeerScrubDeps {
   readonly ledger: PeerLedger
-  readonly committer: { betweenCommits<T>(work: () => Promise<T>): Promise<T> }
+  readonly found: BlockRepairDeps['found']
   readonly provider: IdentityProvider
   readonly record: ScrubRecord
   /** Opens the snapshot that stands in for the first blocks. */
   readonly base: () => Promise<SnapshotReader | undefined>
   /** The store of the reference state. It survives a restart. */
   readonly scratch: ScratchState
-  /** Whether the disk has room for that store to grow. */
-  readonly hasRoom: () => boolean
+  /** Throws DISK_FULL if that store would take the space that commits need. */
+  readonly checkRoom: () => void
   /** Reads the record of trusted MSPs, and throws if it is damaged. */
   readonly checkTrust: () => Promise<unknown>
   /** Called when private data was recorded as missing. */
@@ -81,34 +72,22 @@ export class PeerScrub implements LedgerScrub {
     )
   }
 
-  complete(run: Run): Promise<readonly Block[] | undefined> {
-    const { ledger } = this.deps
-    // A damaged index may call a malformed transaction valid.
-    return withResults(ledger, run, (...block) => guessOutcome(ledger, ...block)).catch((error) =>
-      damagedStore(error) === undefined ? undefined : Promise.reject(error),
-    )
-  }
-
-  async poll(scrubber: Scrubber): Promise<void> {
-    const { ledger, committer, base } = this.deps
+  async poll(): Promise<void> {
+    const { ledger, record, found } = this.deps
     if (ledger.state.damage !== undefined) throw storeDamaged('state', ledger.state.damage)
-    if (
-      ledger.blocks.damage !== undefined &&
-      ledger.base?.block === ledger.first &&
-      !(await scrubber.repairs.intact(ledger.first))
-    )
-      await committer.betweenCommits(async () =>
-        dropDamagedBaseBlock(ledger.blocks, await base(), (finding) => scrubber.found(finding)),
-      )
-    for (const [first, last] of ledger.salvaged.splice(0)) {
-      await scrubber.found(
-        `the private data of blocks ${first} to ${last} was damaged; what is lost is fetched from other members`,
-      )
-      for (let number = Math.max(first, (ledger.base?.block ?? -1) + 1); number <= last && number < ledger.height; number++) {
-        const block = await scrubber.repairs.intact(number)
-        if (block !== undefined) await this.checkPrivateData(block)
+    await ledger.privateData.auditSalvaged(async (first, last) => {
+      const [pruned, damaged] = [ledger.base?.block ?? -1, ledger.blocks.damage?.block ?? -1]
+      if (first <= damaged && damaged <= last) return false
+      await found(`the private data of blocks ${first} to ${last} was damaged; what is lost is fetched from other members`)
+      for (let number = Math.max(first, pruned + 1); number <= last && number < ledger.height; number++) {
+        const block = await intactBlock(ledger.blocks, number)
+        if (block === undefined) return false
+        await this.checkPrivateData(block)
       }
-    }
+      // Only a pass finds the values of pruned blocks.
+      if (first <= pruned) await record.update({ isDue: true })
+      return true
+    })
   }
 
   async *check(scrubber: Scrubber): AsyncIterable<Progress> {
@@ -117,23 +96,26 @@ export class PeerScrub implements LedgerScrub {
     if ((record.data.position?.stage ?? 'blocks') === 'blocks') {
       await scratch.remove()
       for await (const isLost of ledger.privateData.auditErasure()) {
-        if (isLost) await scrubber.found('the state had lost the entries by which erasure finds some private data')
+        if (isLost) await this.deps.found('the state had lost the entries by which erasure finds some private data')
         yield { stage: 'blocks', block: ledger.height }
       }
-      await this.deps.checkTrust().catch((error) => scrubber.found(messageOf(error)))
+      await this.deps.checkTrust().catch((error) => this.deps.found(messageOf(error)))
       await record.update({ position: { stage: 'replay', end: ledger.height } })
     }
     const baseBlock = async () => (await this.deps.base().catch(() => undefined))?.info.block
     const before = await baseBlock()
     try {
-      for await (const progress of this.replayAndCompare(scrubber)) yield this.withRoom(progress)
+      for await (const progress of this.replayAndCompare(scrubber)) {
+        this.deps.checkRoom()
+        yield progress
+      }
     } catch (error) {
       if (isDiskFull(error)) {
         await scratch.remove()
-        await scrubber.found('the disk has no room for a second state, so only the blocks were scrubbed; enlarge it')
+        await this.deps.found('the disk has no room for a second state, so only the blocks were scrubbed; enlarge it')
       } else if (error instanceof SnapshotError) {
         if ((await baseBlock()) !== before) await this.restart('the ledger was pruned')
-        await scrubber.found(
+        await this.deps.found(
           `the base snapshot is damaged or unreadable: ${error.message}; replace it with an intact copy, or restore the peer`,
         )
       } else throw error
@@ -141,27 +123,30 @@ export class PeerScrub implements LedgerScrub {
     await scratch.remove()
   }
 
-  /** The reference must not take the space that commits need. */
-  private withRoom(progress: Progress): Progress {
-    if (this.deps.hasRoom()) return progress
-    throw new DiskError('DISK_FULL', 'the disk is nearly full')
-  }
-
   private async *replayAndCompare(scrubber: Scrubber): AsyncIterable<Progress> {
     const { ledger, scratch, provider } = this.deps
     const base = await this.deps.base()
-    for await (const ids of base?.transactionIds() ?? []) {
-      await checkPrunedIds(ledger.blocks, ids, base!.info.block)
-      yield { stage: 'blocks', block: ledger.height }
-    }
+    for await (const _ of base?.verify() ?? []) yield { stage: 'blocks', block: ledger.height }
     yield { stage: 'blocks', block: ledger.height }
     const store = await scratch.open().catch((error) => this.restart(`its own state is unreadable: ${messageOf(error)}`))
     try {
+      for await (const ids of base?.transactionIds() ?? []) {
+        await checkPrunedIds(ledger.blocks, ids, base!.info.block)
+        yield { stage: 'blocks', block: ledger.height }
+      }
       const reference = new ReferenceState(store, { ledger, provider, base })
-      await reference.open(() => scrubber.rest(this.withRoom({ stage: 'replay', block: base!.info.block })))
+      await reference.open(() => scrubber.rest({ stage: 'replay', block: base!.info.block }).then(this.deps.checkRoom))
       yield* this.checkWith(reference, scrubber)
     } catch (error) {
-      if (store.damage !== undefined) await this.restart(`its own state is damaged: ${store.damage}`)
+      // A pass takes long, so what it has compared with is verified again before it accuses the ledger.
+      const isAccusation = error instanceof ScrubError && error.code !== 'SCRUB_BLOCK_NOT_REPAIRED'
+      if (isAccusation) await drain(base?.verify()).then(() => drain(store.verify?.()).catch(() => {}))
+      if (store.damage !== undefined) {
+        await this.deps.found("the scrub's second state was damaged, and is built again")
+        await this.restart(`its own state is damaged: ${store.damage}`)
+      }
+      if (error instanceof ScrubError && error.code === 'SCRUB_VERDICT_CHANGED')
+        await this.deps.record.update({ verdict: { block: error.data.block as number, message: messageOf(error) } })
       throw error
     } finally {
       await store.close()
@@ -175,7 +160,7 @@ export class PeerScrub implements LedgerScrub {
     if (position.stage === 'replay') {
       for (let last: Block | undefined; reference.height < position.end; ) {
         const block = await this.nextBlock(reference, scrubber)
-        if (block !== undefined) await this.advance(reference, scrubber, block, validates, last)
+        await this.advance(reference, block, validates, last)
         last = block
         await this.checkCandidate(reference, scrubber.signal)
         yield { stage: validates ? 'validation' : 'replay', block: reference.height }
@@ -184,7 +169,7 @@ export class PeerScrub implements LedgerScrub {
       position = { stage: 'state', namespace: '', key: '' }
     }
     if (position.stage === 'state') {
-      yield* this.compare(reference, position, scrubber)
+      yield* this.compare(reference, position)
       const view = await ledger.snapshot()
       position = { stage: 'deletions', end: view.height!.blockNumber + 1 }
       await view.release()
@@ -193,7 +178,7 @@ export class PeerScrub implements LedgerScrub {
     if (position.stage !== 'deletions' || (await reference.unexplained()) === undefined) return
     while (reference.height < position.end) {
       const block = await this.nextBlock(reference, scrubber)
-      if (block !== undefined) await reference.commit(block, await replay(block, reference.state))
+      await reference.commit(block, await replay(block, reference.state))
       yield { stage: 'state', block: reference.height }
     }
     const unexplained = await reference.unexplained()
@@ -211,11 +196,7 @@ export class PeerScrub implements LedgerScrub {
       Buffer.from(info.commitHash, 'hex').equals(commitHashIn((await blocks.get(info.block))!))
   }
 
-  private async *compare(
-    reference: ReferenceState,
-    from: { namespace: string; key: string },
-    scrubber: Scrubber,
-  ): AsyncIterable<Progress> {
+  private async *compare(reference: ReferenceState, from: { namespace: string; key: string }): AsyncIterable<Progress> {
     const { ledger, record } = this.deps
     let { key } = from
     for (let namespace = await reference.namespaceFrom(from.namespace); namespace !== undefined; ) {
@@ -238,20 +219,17 @@ export class PeerScrub implements LedgerScrub {
       } finally {
         await view.release()
       }
-      if (values.length > 0) await this.checkPruned(namespace, values, scrubber)
+      if (values.length > 0) await this.checkPruned(namespace, values)
       key = next ?? ''
       if (next === undefined) namespace = await reference.namespaceFrom(`${namespace}\u0000`)
       yield { stage: 'state', block: reference.height }
     }
   }
 
-  /** Returns the next block of the reference. If that is damaged, it repairs and commits it instead. */
-  private async nextBlock(reference: ReferenceState, scrubber: Scrubber): Promise<Block | undefined> {
-    const { ledger } = this.deps
-    if (reference.height <= (ledger.base?.block ?? -1)) await this.restart('the ledger was pruned')
-    const block = await scrubber.repairs.intact(reference.height)
-    if (block === undefined) await this.repair(reference, scrubber)
-    return block
+  private async nextBlock({ height }: ReferenceState, scrubber: Scrubber): Promise<Block> {
+    const block = await scrubber.read(height)
+    if (height <= (this.deps.ledger.base?.block ?? -1)) await this.restart('the ledger was pruned')
+    return block ?? Promise.reject(scrubber.failure)
   }
 
   /**
@@ -259,8 +237,8 @@ export class PeerScrub implements LedgerScrub {
    *
    * @param last the block before it, if that was just read. Reading it with `get` would fill the block store's cache.
    */
-  private async advance(reference: ReferenceState, scrubber: Scrubber, block: Block, validates: boolean, last?: Block) {
-    const { ledger, record } = this.deps
+  private async advance(reference: ReferenceState, block: Block, validates: boolean, last?: Block) {
+    const { ledger } = this.deps
     const number = reference.height
     const stored = flagsOf(block)
     const updates =
@@ -270,44 +248,28 @@ export class PeerScrub implements LedgerScrub {
           ? undefined
           : await replayCheckingReads(block, reference.state)
     const outcome = updates === undefined ? await reference.validate(block) : { flags: stored, updates }
-    const previous = hashBefore(
-      ledger,
-      number,
-      number > ledger.first ? (last ?? (await ledger.blocks.get(number - 1))) : undefined,
-    )!
+    const previous = hashBefore(number > ledger.first ? (last ?? (await ledger.blocks.get(number - 1))) : ledger.base)
     const changed = outcome.flags.findIndex((code, i) => code !== stored[i])
     if (changed >= 0 || Buffer.compare(await hashAfter(previous, block, outcome), commitHashIn(block)) !== 0) {
+      // No checksum covers the commit hash of a base that release 0.5 has stored.
+      if (changed < 0 && number === ledger.first && number > 0)
+        throw new SnapshotError('SNAPSHOT_DAMAGED', `its commit hash does not lead to that of block ${number}`)
       // It has worked with other values than the blocks give, so its state was damaged at that time.
       if (!validates) throw storeDamaged('state', `block ${number} has other results than its transactions give`)
-      const verdict = { block: number, message: changedVerdict(block, changed, outcome) }
-      await record.update({ verdict })
-      throw new ScrubError('SCRUB_VERDICT_CHANGED', verdict.message, { block: number })
+      throw new ScrubError('SCRUB_VERDICT_CHANGED', changedVerdict(block, changed, outcome), { block: number })
     }
     if (!(await ledger.hasHistoryOf(block)) && number >= ledger.first)
       throw storeDamaged('history', `it lacks a write of block ${number}`)
     if (await this.checkPrivateData(block))
-      await scrubber.found(`private data of block ${number} was lost; it is fetched from other members`)
+      await this.deps.found(`private data of block ${number} was lost; it is fetched from other members`)
     await reference.commit(block, outcome.updates)
   }
 
-  /** Validates the good copies of the blocks at the reference's height. */
-  private async repair(reference: ReferenceState, scrubber: Scrubber): Promise<void> {
-    const { ledger, record } = this.deps
-    const number = reference.height
-    try {
-      await scrubber.repair(number, (run) => withValidatedResults(ledger, run, reference))
-    } catch (error) {
-      // The reference may have blocks that the ledger has not taken.
-      if (reference.height > number) await record.update({ position: undefined })
-      throw error
-    }
-  }
-
-  private async checkPruned(hashes: string, keys: readonly string[], scrubber: Scrubber): Promise<void> {
+  private async checkPruned(hashes: string, keys: readonly string[]): Promise<void> {
     const { base, privateData } = this.deps.ledger
     const [namespace, collection] = hashes.split('\u0000') as [string, string]
     if (base !== undefined && (await privateData.auditPruned({ namespace, collection }, keys, base.block)))
-      await scrubber.found(`private data of pruned blocks was lost in collection ${collection}, and taken from the state`)
+      await this.deps.found(`private data of pruned blocks was lost in collection ${collection}, and taken from the state`)
   }
 
   private async checkPrivateData(block: Block): Promise<boolean> {
@@ -320,6 +282,10 @@ export class PeerScrub implements LedgerScrub {
     await this.deps.record.update({ position: undefined })
     throw new Error(`the pass starts again, because ${reason}`)
   }
+}
+
+async function drain(steps: AsyncIterable<unknown> | undefined): Promise<void> {
+  for await (const _ of steps ?? []);
 }
 
 function changedVerdict(block: Block, txNumber: number, { flags }: BlockOutcome): string {

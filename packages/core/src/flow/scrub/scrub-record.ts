@@ -1,7 +1,6 @@
-import { crc32 } from 'node:zlib'
+import { readCheckedJson, writeCheckedJson } from '@heddle/api/internal/files/checked-json'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
-import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
-import { type Disk, type Logger, Mutex, readFile } from '@heddle/api/utilities'
+import { type Disk, type Logger, Mutex } from '@heddle/api/utilities'
 import type { DerivedStore } from './errors.ts'
 
 /** A pass lists this many findings. */
@@ -22,6 +21,8 @@ export interface ScrubData {
   /** The damage that was found since then. */
   readonly found?: readonly string[] | undefined
   readonly position?: ScrubPosition | undefined
+  /** Whether a pass must run at once, because only that can make up for lost private data. */
+  readonly isDue?: true | undefined
   /** The stores that the next start discards. */
   readonly damaged?: readonly DerivedStore[] | undefined
   /** How many stores were discarded since the last complete pass. */
@@ -34,7 +35,7 @@ export interface ScrubData {
 
 export const scrubRecordFile = (channel: string): string => `${ledgerFolder(channel)}/scrub.json`
 
-/** The file `scrub.json` of a ledger: a line of JSON and the line's CRC-32. It is written only once there is something to remember. */
+/** The file `scrub.json` of a ledger. It is written only once there is something to remember. */
 export class ScrubRecord {
   private readonly mutex = new Mutex()
 
@@ -48,8 +49,8 @@ export class ScrubRecord {
   static async open(disk: Disk, channel: string): Promise<ScrubRecord> {
     const path = scrubRecordFile(channel)
     const exists = disk.realPath(path) !== undefined && (await disk.exists(path))
-    const [json = '', checksum] = exists ? (await readFile(disk, path)).toString().split('\n') : []
-    return new ScrubRecord(disk, path, checksum === `${crc32(json)}` ? JSON.parse(json) : exists ? { mustValidate: 'now' } : {})
+    const damaged: ScrubData = { mustValidate: 'now', found: ['the record of the scrub was damaged'] }
+    return new ScrubRecord(disk, path, exists ? ((await readCheckedJson<ScrubData>(disk, path)) ?? damaged) : {})
   }
 
   /** Whether the node may rebuild one more store by itself. */
@@ -60,10 +61,7 @@ export class ScrubRecord {
   /** The change is visible at once, and durable when the promise resolves. */
   update(change: ScrubData): Promise<void> {
     this.data = { ...this.data, ...change }
-    return this.mutex.run(() => {
-      const json = JSON.stringify(this.data)
-      return writeAtomic(this.disk, this.path, Buffer.from(`${json}\n${crc32(json)}\n`))
-    })
+    return this.mutex.run(() => writeCheckedJson(this.disk, this.path, this.data))
   }
 
   /** Records a finding, and the store that must be rebuilt because of it. */

@@ -1,10 +1,8 @@
-import { HeddleError } from '@heddle/api'
-import type { BlockStore } from '@heddle/api/block-store'
 import { keepAlive } from '@heddle/api/internal/concurrency/keep-alive'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import type { Block } from '@heddle/api/ledger'
-import { backoffDelay, type Clock, type Logger, type Metrics, messageOf, sleep } from '@heddle/api/utilities'
-import { BlockRepair, type BlockRepairDeps, describeRepair, type Run } from './block-repair.ts'
+import { backoffDelay, type Metrics, messageOf, sleep } from '@heddle/api/utilities'
+import { BlockRepair, type BlockRepairDeps, intactBlock } from './block-repair.ts'
 import { checkIndex } from './check-index.ts'
 import { damagedStore, isBlockDamage, ScrubError } from './errors.ts'
 import type { ScrubRecord } from './scrub-record.ts'
@@ -36,17 +34,12 @@ export interface ScrubStatus {
 export interface LedgerScrub {
   /** Checks the stores that are derived from the blocks, in short steps. */
   check(scrubber: Scrubber): AsyncIterable<NonNullable<ScrubStatus['progress']>>
-  /** Returns repaired blocks with their validation codes, or undefined if only a replay can tell those. */
-  complete(run: Run): Promise<readonly Block[] | undefined>
   /** Repairs or throws what its stores have found by themselves. */
-  poll(scrubber: Scrubber): Promise<void>
+  poll(): Promise<void>
 }
 
 export interface ScrubberDeps extends BlockRepairDeps {
-  readonly blocks: BlockStore
   readonly record: ScrubRecord
-  readonly clock: Clock
-  readonly logger: Logger
   readonly metrics: Metrics
   readonly limits: { readonly scrubPercent: number; readonly scrubInterval: number }
   readonly ledger?: LedgerScrub
@@ -54,9 +47,7 @@ export interface ScrubberDeps extends BlockRepairDeps {
   readonly halt: (error: Error) => void
 }
 
-/** Thrown to give up a repair until a replay has reached the block. */
-class NeedsReplay extends Error {}
-/** Thrown to start a pass again, for a caller or for a block that its replay has passed. */
+/** Thrown to start a pass again for a caller. */
 class Overtaken extends Error {}
 
 /** A pass in progress. The times are monotonic. */
@@ -64,8 +55,6 @@ interface Pass {
   /** The callers that wait for it. With any, it does not pause. */
   readonly requests: readonly PromiseWithResolvers<void>[]
   progress?: ScrubStatus['progress']
-  /** The height of its reference state. */
-  replayed: number
   /** The pause that its steps have earned, and when the current step began. */
   owedMs: number
   since: number
@@ -78,7 +67,7 @@ interface Pass {
  */
 export class Scrubber {
   readonly signal: AbortSignal
-  readonly repairs: BlockRepair
+  private readonly repairs: BlockRepair
   private readonly deps: ScrubberDeps
   private readonly stopping = new AbortController()
   private readonly running: Promise<void>
@@ -88,14 +77,12 @@ export class Scrubber {
   /** The callers that wait for a pass that has not begun. */
   private requests: PromiseWithResolvers<void>[] = []
   private isSuggested = false
-  /** The damaged block whose validation codes only a replay can tell. */
-  private awaitsReplay: number | undefined
   private unrepaired: { readonly error: Error; readonly attempts: number; readonly retryAt: number } | undefined
 
   constructor(deps: ScrubberDeps) {
     this.deps = deps
     this.signal = this.stopping.signal
-    this.repairs = new BlockRepair(deps)
+    this.repairs = new BlockRepair(deps, this.signal)
     this.startedAt = deps.clock.monotonic()
     this.publish()
     this.running = this.run()
@@ -109,7 +96,7 @@ export class Scrubber {
   /** Describes a damaged block that is not repaired yet. */
   get damage(): string | undefined {
     const { damage } = this.deps.blocks
-    return damage && [damage.message, this.unrepaired?.error.message ?? []].flat().join('; ')
+    return damage && (this.unrepaired?.error.message ?? damage.message)
   }
 
   /**
@@ -137,21 +124,15 @@ export class Scrubber {
     await this.running
   }
 
-  /** Logs and records damage. */
-  async found(finding: string, error?: unknown): Promise<void> {
-    const { logger, record, metrics, channel } = this.deps
-    logger.warn({ finding }, 'the scrub has found damage')
-    metrics.counter('heddle_scrub_findings_total', 'Damage that the node has found in its files.', { channel }).add()
-    await record.addFinding(finding, damagedStore(error))
+  /** Reads a block from the medium, and repairs it if it is damaged. Returns undefined if that fails for now, or if it is pruned. */
+  async read(number: number): Promise<Block | undefined> {
+    const { blocks } = this.deps
+    return (await intactBlock(blocks, number)) ?? this.repairKnown(number).then(() => intactBlock(blocks, number))
   }
 
-  /** Repairs a block if it is damaged. */
-  async repair(number: number, complete: (run: Run) => Promise<readonly Block[]>): Promise<void> {
-    const repaired = await this.repairs.repair(number, this.signal, complete)
-    if (repaired.length === 0) return
-    this.unrepaired = undefined
-    if (repaired.includes(this.awaitsReplay!)) this.awaitsReplay = undefined
-    await this.found(describeRepair(repaired))
+  /** Why the last repair has failed. */
+  get failure(): Error | undefined {
+    return this.unrepaired?.error
   }
 
   private end(reason: Error): void {
@@ -173,7 +154,7 @@ export class Scrubber {
       } catch (err) {
         if (this.signal.aborted) return
         const isDamaged = damagedStore(err) !== undefined
-        if (isDamaged) await this.found(messageOf(err), err).catch(() => {})
+        if (isDamaged) await this.deps.found(messageOf(err), err).catch(() => {})
         if (isDamaged || (err instanceof ScrubError && err.code === 'SCRUB_VERDICT_CHANGED')) {
           halt(err as Error)
           return this.end(err as Error)
@@ -185,7 +166,8 @@ export class Scrubber {
   }
 
   private get isUrgent(): boolean {
-    return this.deps.record.data.mustValidate === 'now' || this.awaitsReplay !== undefined
+    const { mustValidate, isDue } = this.deps.record.data
+    return mustValidate === 'now' || isDue === true
   }
 
   private get isDue(): boolean {
@@ -211,10 +193,8 @@ export class Scrubber {
     const { record, clock, limits } = this.deps
     const pass = this.current!
     const isSlow = pass.requests.length === 0 && !this.isUrgent
-    const isOvertaken = (): boolean =>
-      (pass.requests.length === 0 && this.requests.length > 0) || (this.awaitsReplay ?? Number.POSITIVE_INFINITY) < pass.replayed
+    const isOvertaken = (): boolean => pass.requests.length === 0 && this.requests.length > 0
     pass.progress = progress
-    if (progress.stage !== 'blocks') pass.replayed = progress.block
     if (isSlow) pass.owedMs += (clock.monotonic() - pass.since) * (100 / Math.max(limits.scrubPercent, 1) - 1)
     if (clock.monotonic() - pass.savedAt >= SAVE_INTERVAL_MS) {
       pass.savedAt = clock.monotonic()
@@ -236,19 +216,20 @@ export class Scrubber {
   private async pass(): Promise<void> {
     const { record, clock } = this.deps
     const requests = this.requests.splice(0)
-    this.current = { requests, owedMs: 0, since: clock.monotonic(), savedAt: clock.monotonic(), replayed: 0 }
+    this.current = { requests, owedMs: 0, since: clock.monotonic(), savedAt: clock.monotonic() }
     this.isSuggested = false
+    const wasDue = record.data.isDue
     try {
-      if (requests.length > 0) await record.update({ position: undefined })
+      if (requests.length > 0 || wasDue) await record.update({ position: undefined })
       await this.runSteps()
       if (requests.length === 0 && this.requests.length > 0) throw new Overtaken()
       const lastPass = { endedAt: clock.now(), found: record.data.found ?? [] }
-      this.awaitsReplay = undefined
       await record.update({
         lastPass,
         found: undefined,
         position: undefined,
         rebuilds: undefined,
+        isDue: wasDue ? undefined : record.data.isDue,
         // The pass has ended before its validation, and would do so again at once.
         mustValidate: record.data.mustValidate && 'later',
       })
@@ -274,7 +255,7 @@ export class Scrubber {
       const { found, rebuilds = 0 } = this.deps.record.data
       const isContradiction = error instanceof ScrubError && error.code === 'SCRUB_STORE_DAMAGED'
       if (!isContradiction || rebuilds === 0 || found?.includes(error.message) !== true) throw error
-      await this.found('a rebuild has not changed that, so the pass has ended there')
+      await this.deps.found('a rebuild has not changed that, so the pass has ended there')
     }
   }
 
@@ -288,8 +269,7 @@ export class Scrubber {
     for (let number = position.stage === 'blocks' ? position.block : 0; Math.max(number, blocks.first ?? 0) < end; number++) {
       number = Math.max(number, blocks.first ?? 0)
       record.data = { ...record.data, position: { stage: 'blocks', block: number } }
-      const block =
-        (await this.repairs.intact(number)) ?? (await this.repairKnown(number).then(() => this.repairs.intact(number)))
+      const block = await this.read(number)
       if (block !== undefined) await this.checkBlock(block, previous)
       previous = block
       yield { stage: 'blocks', block: number }
@@ -301,7 +281,7 @@ export class Scrubber {
     const { blocks } = this.deps
     const isLinked = previous?.number !== block.number - 1 || Buffer.compare(previous.hash(), block.header.previousHash) === 0
     // No repair can start from this, because the store takes the block for intact.
-    if (!isLinked || !block.hasDataHash()) await this.found(`block ${block.number} contradicts its hashes; restore the node`)
+    if (!isLinked || !block.hasDataHash()) await this.deps.found(`block ${block.number} contradicts its hashes; restore the node`)
     try {
       await checkIndex(blocks, block)
     } catch (error) {
@@ -312,33 +292,21 @@ export class Scrubber {
 
   /** Repairs what reads have found. A block that no node supplies is tried again later. */
   private async repairKnown(given?: number): Promise<void> {
-    const { blocks, clock, ledger, logger } = this.deps
-    await ledger?.poll(this)
-    for (
-      let number = given ?? blocks.damage?.block;
-      number !== undefined;
-      number = given === undefined ? blocks.damage?.block : undefined
-    ) {
-      if (number === this.awaitsReplay || (given === undefined && clock.monotonic() < (this.unrepaired?.retryAt ?? 0))) return
-      try {
-        await this.repair(number, async (run) =>
-          ledger === undefined ? run.blocks : ((await ledger.complete(run)) ?? Promise.reject(new NeedsReplay())),
-        )
-      } catch (error) {
-        if (error instanceof NeedsReplay) this.awaitsReplay ??= number
-        else if (!(error instanceof HeddleError) || damagedStore(error) !== undefined || this.signal.aborted) throw error
-        else {
-          const attempts = (this.unrepaired?.attempts ?? -1) + 1
-          this.unrepaired = {
-            error,
-            attempts,
-            retryAt: clock.monotonic() + backoffDelay(attempts, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS),
-          }
-          if (attempts === 0) logger.error({ err: error }, 'failed to repair a block; trying again later')
-          if (attempts === 0) await this.found(error.message)
-        }
-        return
-      }
+    const { blocks, clock, ledger, logger, found } = this.deps
+    await ledger?.poll()
+    for (const repair of blocks.repairs?.splice(0) ?? []) await found(repair)
+    if (given === undefined && (blocks.damage === undefined || clock.monotonic() < (this.unrepaired?.retryAt ?? 0))) return
+    try {
+      await this.repairs.repair(given)
+      this.unrepaired = undefined
+    } catch (error) {
+      if (damagedStore(error) !== undefined || this.signal.aborted) throw error
+      const attempts = (this.unrepaired?.attempts ?? -1) + 1
+      const retryAt = clock.monotonic() + backoffDelay(attempts, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS)
+      this.unrepaired = { error: error as Error, attempts, retryAt }
+      if (attempts > 0) return
+      logger.error({ err: error }, 'failed to repair a block; trying again later')
+      await found(messageOf(error))
     }
   }
 

@@ -2,15 +2,15 @@ import { folderOf, temporaryPath } from '@heddle/api/internal/files/path'
 import type { Disk } from '@heddle/api/utilities'
 import { displayPath } from '@heddle/api/utilities'
 import { CHUNK_BYTES } from './format.ts'
-import { SnapshotReader } from './snapshot-reader.ts'
+import { SnapshotReader, type SnapshotSource } from './snapshot-reader.ts'
 
 /**
  * Opens a snapshot on a node's disk.
  *
  * @throws SnapshotError
  */
-export function openStoredSnapshot(disk: Disk, folder: string): Promise<SnapshotReader> {
-  return SnapshotReader.open({
+export function openStoredSnapshot(disk: Disk, folder: string, knownCommitHash?: string): Promise<SnapshotReader> {
+  const source: SnapshotSource = {
     place: displayPath(disk, folder),
     async *read(name) {
       const file = await disk.open(`${folder}/${name}`)
@@ -20,7 +20,8 @@ export function openStoredSnapshot(disk: Disk, folder: string): Promise<Snapshot
         await file.close()
       }
     },
-  })
+  }
+  return SnapshotReader.open(source, knownCommitHash)
 }
 
 /** Creates a file and syncs its content. */

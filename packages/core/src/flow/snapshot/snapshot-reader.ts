@@ -57,14 +57,18 @@ export class SnapshotReader {
     private readonly storedLists: Config | undefined,
   ) {}
 
-  /** Reads and checks the metadata. */
-  static async open(source: SnapshotSource): Promise<SnapshotReader> {
+  /**
+   * Reads and checks the metadata.
+   *
+   * @param knownCommitHash the right one, if it is known. No hash of Fabric's format covers it.
+   */
+  static async open(source: SnapshotSource, knownCommitHash?: string): Promise<SnapshotReader> {
     const [signable, hash] = await readJson(source, SIGNABLE_METADATA)
     const [additional, additionalHash] = await readJson(source, ADDITIONAL_METADATA)
     if (additional.snapshot_hash !== hash) throw damaged(source, SIGNABLE_METADATA, 'does not match the snapshot hash')
     const { channel_name: channel, last_block_number: block, last_block_hash: blockHash } = signable
     const { previous_block_hash: previousBlockHash, snapshot_files_raw_hashes: files } = signable
-    const { last_block_commit_hash: commitHash } = additional
+    const commitHash = knownCommitHash ?? additional.last_block_commit_hash
     const isHash = (value: unknown): value is string => typeof value === 'string' && HASH.test(value)
     const invalid = (what: string, name = SIGNABLE_METADATA) => damaged(source, name, `has an invalid ${what}`)
     if (typeof channel !== 'string' || !isChannelName(channel)) throw invalid('channel name')
@@ -74,7 +78,9 @@ export class SnapshotReader {
     const hashes = new Map<string, string>(Object.entries(files ?? {}))
     const pairs = RECORD_KINDS.filter((kind) => isHash(hashes.get(`${kind}.data`)) && isHash(hashes.get(`${kind}.metadata`)))
     if (hashes.size !== 2 * pairs.length || !pairs.includes(PUBLIC_STATE)) throw invalid('list of files')
-    hashes.set(SIGNABLE_METADATA, hash).set(ADDITIONAL_METADATA, additionalHash)
+    hashes
+      .set(SIGNABLE_METADATA, hash)
+      .set(ADDITIONAL_METADATA, commitHash === additional.last_block_commit_hash ? additionalHash : '')
     // Most snapshots have no such file, and a peer that cannot use it gets the lists from other nodes.
     const lists = await readAll(source, NODE_LISTS, MAX_RECORD_BYTES).catch(() => undefined)
     const storedLists = lists && decoded(() => Config.decode(lists))
@@ -94,6 +100,11 @@ export class SnapshotReader {
       yield chunk
     }
     if (hash.digest('hex') !== this.hashes.get(name)) throw damaged(this.source, name, 'does not match its hash')
+  }
+
+  /** Checks the hash of every file, in steps. */
+  async *verify(): AsyncIterable<unknown> {
+    for (const name of this.fileNames) yield* this.file(name)
   }
 
   transactionIds(): AsyncIterable<string[]> {

@@ -20,6 +20,7 @@ import { segmentPath, segmentsEnd } from '@heddle/storage/internal/block-store/s
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { PRIVATE_FILE_FORMAT } from '@heddle/storage/internal/private-data/private-file-store'
 import { findGenesis } from '../../pki/stored-genesis.ts'
+import { checkLedgerFiles, checkPackage, checkPrivateData } from './check-whole.ts'
 import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 import { type IntactPart, LiveFile } from './live-file.ts'
@@ -101,8 +102,11 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     for (const { channel, start } of chains)
       if ((await readStart(disk, `${ledgerFolder(channel.name)}/blocks`)).first !== start.first)
         throw new BackupError('BACKUP_SOURCE_CHANGED', `${node} pruned channel ${channel.name} during the backup`)
+    for (const name of names) await checkPrivateData(disk, name)
   }
 
+  for (const name of names) await checkPrivateData(disk, name).then(() => checkLedgerFiles(disk, name))
+  for (const path of whole) if (path.startsWith('chaincodes/')) await checkPackage(join(folder, path)).catch(changedIfMissing)
   let bytes = 0
   for (const path of [...whole, ...privateFiles, ...chains.flatMap(({ segments }) => segments)])
     bytes += (await stat(join(folder, path)).catch(changedIfMissing)).size

@@ -64,7 +64,7 @@ export class TrustedMsps {
     // A join block that is stored after the peer has started on the channel, as for a new orderer, must not accept any changes.
     const isJoining = joinBlock !== undefined && joinBlock.number >= ledger.height
     const empty = { sequence: -1, joinBlock: isJoining ? hashOf(joinBlock) : '', definitions: new Map() }
-    const msps = new TrustedMsps({ disk, provider, logger }, path, (await readRecord(disk, path)) ?? empty)
+    const msps = new TrustedMsps({ disk, provider, logger }, path, (await readTrustRecord(disk, path)) ?? empty)
     if (msps.record.sequence < config.sequence) await msps.advance(undefined, pastConfigs(deps, msps.record.sequence))
     msps.warn(config)
     return msps
@@ -121,7 +121,7 @@ export class TrustedMsps {
 
   /** @throws NetworkError NETWORK_DATA_CORRUPT if the file is damaged, which would keep the peer from starting */
   async checkFile(): Promise<void> {
-    await this.mutex.run(() => readRecord(this.deps.disk, this.path))
+    await this.mutex.run(() => readTrustRecord(this.deps.disk, this.path))
   }
 
   /** Resolves when no write is in flight. */
@@ -214,7 +214,7 @@ function checksumOf(...fields: unknown[]): string {
   return sha256Hex(Buffer.from(JSON.stringify(fields)))
 }
 
-async function readRecord(disk: Disk, path: string): Promise<TrustRecord | undefined> {
+export async function readTrustRecord(disk: Disk, path: string): Promise<TrustRecord | undefined> {
   if (!(await disk.exists(path))) return undefined
   const text = (await readFile(disk, path)).toString()
   try {

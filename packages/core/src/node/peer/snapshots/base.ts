@@ -1,10 +1,14 @@
 // A ledger whose chain does not start at block 0 consists of a base snapshot and the blocks after it. The peer keeps its own copy of
 // that snapshot, because the state and the index of transaction IDs can be rebuilt only from both.
 
+import { readCheckedJson, writeCheckedJson } from '@heddle/api/internal/files/checked-json'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import type { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
+
+/** A copy of the snapshot's commit hash, which has no checksum in Fabric's format. All later commit hashes depend on it. */
+const COMMIT_HASH_FILE = 'commit-hash'
 
 /** Returns the numbers that name the entries of a folder, in ascending order. Temporary folders have other names. */
 export async function numbersIn(disk: Disk, folder: string): Promise<number[]> {
@@ -21,7 +25,8 @@ export async function retainedSnapshot(disk: Disk, channel: string): Promise<Sna
   const block = (await numbersIn(disk, baseFolder(channel))).at(-1)
   if (block === undefined) return undefined
   const { openStoredSnapshot } = await import('../../../flow/snapshot/snapshot-files.ts')
-  return openStoredSnapshot(disk, `${baseFolder(channel)}/${block}`)
+  const folder = `${baseFolder(channel)}/${block}`
+  return openStoredSnapshot(disk, folder, await readCheckedJson(disk, `${folder}/${COMMIT_HASH_FILE}`))
 }
 
 /**
@@ -43,6 +48,7 @@ export async function retainSnapshot(disk: Disk, snapshot: SnapshotReader, progr
   }
   await writeFolder(disk, `${parent}/${block}`, async (temporary) => {
     for (const name of snapshot.fileNames) await writeFile(disk, `${temporary}/${name}`, copy(name))
+    await writeCheckedJson(disk, `${temporary}/${COMMIT_HASH_FILE}`, snapshot.info.commitHash)
   })
   for (const name of await disk.list(parent)) if (name !== `${block}`) await disk.remove(`${parent}/${name}`)
   return openStoredSnapshot(disk, `${parent}/${block}`)
