@@ -62,7 +62,9 @@ describe('a running node', () => {
     await site.put('a', ...many(40))
     await site.whileStopped(async () => {
       await rm(site.path(PEER, 'blocks-index'), { recursive: true })
-      await overwrite((await site.blockFiles(PEER))[2]!, 0, new Uint8Array(512))
+      for (const path of (await site.blockFiles(PEER)).slice(1, 3)) await overwrite(path, 0, new Uint8Array(512))
+      // The blocks of both files then fit into one.
+      site.options = { blockStore: { use: 'files', options: { segmentBytes: 1 << 20 } } }
     })
     await site.scrub(PEER)
     const path = (await site.blockFiles(PEER))[2]!
@@ -268,10 +270,10 @@ it('completes a repair that has ended between two files', async () => {
   const site = await Site.create(PLAIN)
   await site.put('a', ...many(40))
   await site.network.peer(PEER).stop()
-  // Without an index, the first block of this file moves to the file before it.
   await rm(site.path(PEER, 'blocks-index'), { recursive: true })
-  const path = (await site.blockFiles(PEER))[2]!
-  await overwrite(path, 100, new Uint8Array(512))
+  const [, first, second] = await site.blockFiles(PEER)
+  await overwrite(first!, (await stat(first!)).size - 512, new Uint8Array(512))
+  await overwrite(second!, 100, new Uint8Array(512))
   const { moving } = BlockReader.prototype
   const dying = vi.spyOn(BlockReader.prototype, 'moving').mockRejectedValue(new Error('killed')).mockImplementationOnce(moving)
   await site.network.peer(PEER).start()

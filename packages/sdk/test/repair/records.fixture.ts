@@ -34,7 +34,7 @@ const records = defineChaincode({
 export class Records {
   network!: Network
   readonly folder: string
-  private readonly options: Partial<NetworkOptions>
+  options: Partial<NetworkOptions>
 
   constructor(folder: string, options: Partial<NetworkOptions>) {
     this.folder = folder
