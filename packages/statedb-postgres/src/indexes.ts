@@ -12,8 +12,9 @@ import {
   splitStatePath,
   statePath,
 } from '@heddle/storage'
+import { indexMark, type Read } from './marks.ts'
 import type { Session } from './pool.ts'
-import { type Cut, columnsOf, joinPath, type PathColumns, splitPath, upToBytes } from './schema.ts'
+import { columnsOf, joinPath, type PathColumns, splitPath, upToBytes } from './schema.ts'
 import type { Use } from './snapshots.ts'
 
 /** The number of values that a build indexes, and of entries that a removal deletes, while commits wait. */
@@ -59,7 +60,8 @@ export class Indexes {
   async load(session: Session): Promise<void> {
     const { schema } = this.deps
     type Row = { id: string; namespace: Buffer; definition: string }
-    for (const row of await session.query<Row>(`SELECT * FROM ${schema}.indexes WHERE is_built`)) {
+    const text = `SELECT * FROM ${schema}.indexes WHERE is_built AND ${indexMark(schema, 'id')} = ${indexMark(schema, '0')}`
+    for (const row of await session.query<Row>(text)) {
       const namespace = row.namespace.toString()
       const ordered = new OrderedIndex(JSON.parse(row.definition) as IndexDefinition)
       if (idOf(namespace, ordered) === row.id)
@@ -69,7 +71,7 @@ export class Indexes {
   }
 
   /** Returns the indexes that are built now, for `built`. */
-  allBuilt(): ReadonlySet<object> {
+  allBuilt(): ReadonlySet<{ readonly id: string }> {
     return new Set([...this.byNamespace.values()].flat().filter(({ isBuilt }) => isBuilt))
   }
 
@@ -110,7 +112,7 @@ export class Indexes {
     await this.insert(session, indexed, (namespace) => this.of(namespace))
   }
 
-  scan(namespace: string, index: OrderedIndex, { from, to, descending, after }: IndexRange, use: Use): IndexScan {
+  scan(namespace: string, index: OrderedIndex, { from, to, descending, after }: IndexRange, read: Read): IndexScan {
     const [beyond, order] = descending ? ['<', 'DESC'] : ['>', 'ASC']
     return readPages<IndexRow>(async (last = after, limit) => {
       const { head, tail } = splitPath(statePath(namespace, last?.key ?? ''))
@@ -120,12 +122,11 @@ export class Indexes {
       const values =
         last === undefined ? [from, to].map(asBuffer) : [asBuffer(descending ? from : to), asBuffer(last.entry), head, tail]
       const columns = `entry ${order}, head ${order}, tail ${order}`
-      const query = `SELECT entry, head, tail FROM ${this.deps.schema}.index_entries WHERE index_id = $1 AND ${bounds}
+      const query = `SELECT entry, head, tail FROM ${this.deps.schema}.index_entries WHERE index_id = $1 AND head <> '' AND ${bounds}
         ORDER BY ${columns} LIMIT $2`
       const text = upToBytes(query, 'length(tail)', columns, String(STATE_PAGE_BYTES))
-      const found = await use((session) =>
-        session.query<PathColumns & Cut & { entry: Buffer }>(text, [idOf(namespace, index), limit, ...values]),
-      )
+      const mark = indexMark(this.deps.schema, '$1')
+      const found = await read<PathColumns & { entry: Buffer }>(mark, text, [idOf(namespace, index), limit, ...values])
       const rows = found.map((row) => ({ entry: row.entry, key: splitStatePath(joinPath(row)).key }))
       return { rows, isCut: found.at(-1)?.is_cut ?? false }
     })
@@ -135,6 +136,8 @@ export class Indexes {
   private async build(namespace: string, index: Index): Promise<void> {
     const { schema, commits, range, use } = this.deps
     const definition = JSON.stringify(index.ordered.definition)
+    // A restore can leave entries without their row in `indexes`.
+    await this.remove(index.id)
     await this.query(`INSERT INTO ${schema}.indexes VALUES ($1, $2, $3, false)`, [index.id, Buffer.from(namespace), definition])
     await commits.run(() => this.of(namespace).push(index))
     for (let start: string | undefined = ''; start !== undefined; ) {
@@ -145,7 +148,9 @@ export class Indexes {
         return `${entries.at(-1)!.key}\0`
       })
     }
-    await this.query(`UPDATE ${schema}.indexes SET is_built = true WHERE id = $1`, [index.id])
+    const finish = `WITH built AS (UPDATE ${schema}.indexes SET is_built = true WHERE id = $1 RETURNING id)
+      INSERT INTO ${schema}.index_entries SELECT id, '', '', '', ${indexMark(schema, '0')} FROM built`
+    await commits.run(() => this.query(finish, [index.id]))
     index.isBuilt = true
   }
 

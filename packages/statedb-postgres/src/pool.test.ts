@@ -50,6 +50,14 @@ it.each([
   expect(inspect(error, { depth: 5 })).not.toContain('hunter2')
 })
 
+it.each([
+  ['25P04', 'STATE_DB_UNAVAILABLE'],
+  ['42P01', 'STATE_DB_DIVERGED'],
+  ['XX001', 'STATE_DB_CORRUPT'],
+])('SQLSTATE %s is %s', async (state, code) => {
+  expect(await errorFor(state, 'failed')).toMatchObject({ code })
+})
+
 it('any other error keeps its message, but not its details', async () => {
   const error = await errorFor('53100', 'the disk is full')
   expect(error).toMatchObject({ code: 'STATE_DB_UNAVAILABLE', message: expect.stringContaining('the disk is full') })

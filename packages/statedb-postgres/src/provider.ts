@@ -1,12 +1,16 @@
 import { type StateDB, type StateDBProvider, StateError } from '@heddle/api/state-db'
 import { ConnectionShare, type StateOwner, type StateServer } from '@heddle/storage'
 import pg from 'pg'
+import { commonMark } from './marks.ts'
 import { inTransaction, Pool, type Session } from './pool.ts'
-import { createSchema, FORMAT } from './schema.ts'
+import { createSchema, FORMAT, upgradeSchema } from './schema.ts'
 import { Snapshots } from './snapshots.ts'
 import { type Connections, PostgresStateDB } from './state-db.ts'
 
 const STAGING_SUFFIX = '$new'
+const TABLES = ['ledger', 'state', 'indexes', 'index_entries']
+/** `pg_restore` creates these after it has loaded all rows. */
+const INDEXES = ['state_pkey', 'indexes_pkey', 'index_entries_pkey', 'index_entries_in_order']
 
 /** Finds, creates and replaces the schemas of one peer. */
 export class PostgresProvider implements StateDBProvider {
@@ -23,7 +27,12 @@ export class PostgresProvider implements StateDBProvider {
   async open(channel: string): Promise<StateDB> {
     const name = this.owner.databaseName(channel)
     await this.change(channel, async (session) => {
-      if (!(await this.exists(session, name, channel))) await this.create(session, name, channel)
+      const found = await this.inspect(session, name, channel)
+      if (found === undefined) return this.create(session, name, channel)
+      const schema = pg.escapeIdentifier(name)
+      if (found === 1) await session.query(upgradeSchema(schema))
+      if (found === 'incomplete' || (await commonMark(session, schema)) === null)
+        throw new StateError('STATE_DB_CORRUPT', `${this.label(name)} was emptied, or only partly restored`)
     })
     return PostgresStateDB.open(this.connections, pg.escapeIdentifier(name), this.label(name))
   }
@@ -33,7 +42,7 @@ export class PostgresProvider implements StateDBProvider {
     const name = current + STAGING_SUFFIX
     await this.change(channel, async (session) => {
       // Refuses another peer's schema now rather than after the rebuild.
-      await this.exists(session, current, channel)
+      await this.inspect(session, current, channel)
       await this.drop(session, name, channel)
       await this.create(session, name, channel)
     })
@@ -64,24 +73,25 @@ export class PostgresProvider implements StateDBProvider {
   }
 
   /**
-   * Returns whether a schema has this peer's tables, or false if it is missing or empty.
+   * Returns the format of this peer's tables in a schema, or undefined if the schema is missing or empty.
    *
    * @throws StateError STATE_DB_FOREIGN, STATE_DB_FORMAT_UNKNOWN
    */
-  private async exists(session: Session, name: string, channel: string): Promise<boolean> {
+  private async inspect(session: Session, name: string, channel: string): Promise<number | 'incomplete' | undefined> {
     const schema = pg.escapeIdentifier(name)
-    const tables = await session.query<{ relname: string }>(
-      'SELECT relname FROM pg_class WHERE relnamespace = to_regnamespace($1)',
-      [schema],
-    )
-    if (tables.length === 0) return false
-    const hasLedger = tables.some(({ relname }) => relname === 'ledger')
-    const [ledger] = hasLedger
-      ? await session.query<{ format?: number; owner?: string }>(`SELECT * FROM ${schema}.ledger LIMIT 1`)
+    const text = 'SELECT relname FROM pg_class WHERE relnamespace = to_regnamespace($1)'
+    const names = (await session.query<{ relname: string }>(text, [schema])).map(({ relname }) => relname)
+    if (names.length === 0) return undefined
+    const [ledger] = names.includes('ledger')
+      ? await session.query<{ format: number; owner?: string }>(`SELECT * FROM ${schema}.ledger LIMIT 1`)
       : []
+    // These are a peer's tables, but without a save point no peer can use them.
+    if (ledger === undefined && names.includes('index_entries')) return 'incomplete'
     this.owner.check(this.label(name), channel, ledger?.owner)
-    if (ledger!.format === FORMAT) return true
-    throw new StateError('STATE_DB_FORMAT_UNKNOWN', `${this.label(name)} has format ${ledger!.format}, not ${FORMAT}`)
+    const { format } = ledger!
+    if (format !== 1 && format !== FORMAT)
+      throw new StateError('STATE_DB_FORMAT_UNKNOWN', `${this.label(name)} has format ${format}, not ${FORMAT}`)
+    return [...TABLES, ...INDEXES].every((each) => names.includes(each)) ? format : 'incomplete'
   }
 
   private async create(session: Session, name: string, channel: string): Promise<void> {
@@ -92,14 +102,15 @@ export class PostgresProvider implements StateDBProvider {
     }
     const schema = pg.escapeIdentifier(name)
     await session.query(createSchema(schema))
-    await session.query(`INSERT INTO ${schema}.ledger (format, owner) VALUES ($1, $2)`, [FORMAT, this.owner.label(channel)])
+    await session.query(`INSERT INTO ${schema}.ledger (format, owner) VALUES (1, $1)`, [this.owner.label(channel)])
+    await session.query(upgradeSchema(schema))
   }
 
   /** Drops a schema of this peer. Without CASCADE, this fails instead of dropping tables and views that others have added. */
   private async drop(session: Session, name: string, channel: string): Promise<void> {
     const schema = pg.escapeIdentifier(name)
-    const tables = ['ledger', 'state', 'indexes', 'index_entries'].map((table) => `${schema}.${table}`)
-    if (await this.exists(session, name, channel))
+    const tables = TABLES.map((table) => `${schema}.${table}`)
+    if ((await this.inspect(session, name, channel)) !== undefined)
       await session.query(`DROP VIEW IF EXISTS ${schema}.documents; DROP TABLE IF EXISTS ${tables}`)
     await session.query(`DROP SCHEMA IF EXISTS ${schema}`)
   }

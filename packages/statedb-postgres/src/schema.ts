@@ -1,10 +1,11 @@
-// The tables of a channel's schema. README.md describes them for the reader of a database.
+// The tables of a channel's schema. docs/reference/formats.md describes them for the reader of a database.
 
 import { createHash } from 'node:crypto'
 import { plainBytes } from '@heddle/api/model'
 import { documentOf, type StateEntry, splitStatePath } from '@heddle/storage'
+import { LEDGER_MARK } from './marks.ts'
 
-export const FORMAT = 1
+export const FORMAT = 2
 /** A row of a B-tree has at most 2,704 bytes, and a row of `index_entries` also holds an entry of up to 1,700. */
 const MAX_HEAD_BYTES = 800
 /** Larger JSON values have no `jsonb` copy. */
@@ -12,7 +13,7 @@ const MAX_DOCUMENT_BYTES = 1 << 20
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Returns the statements that create a schema.
+ * Returns the statements that create the tables of format 1, which `upgradeSchema` completes.
  *
  * A `statePath` of any length is split into `head`, which fits into an index, and `tail`, which is usually empty. The hash
  * of the tail completes the primary key. Rows are in path order when sorted by head and tail.
@@ -32,10 +33,20 @@ export function createSchema(schema: string): string {
       index_id bigint, entry bytea NOT NULL, head bytea, tail_hash bytea, tail bytea NOT NULL,
       PRIMARY KEY (head, tail_hash, index_id)
     );
-    CREATE INDEX index_entries_in_order ON ${schema}.index_entries (index_id, entry, head);
-    CREATE VIEW ${schema}.documents AS
+    CREATE INDEX index_entries_in_order ON ${schema}.index_entries (index_id, entry, head)`
+}
+
+/** Returns the statements that turn format 1 into 2. A table that is published for logical replication needs a primary key. */
+export function upgradeSchema(schema: string): string {
+  return `
+    ALTER TABLE ${schema}.ledger DROP CONSTRAINT IF EXISTS ledger_pkey, ADD PRIMARY KEY (owner);
+    UPDATE ${schema}.ledger SET format = ${FORMAT};
+    INSERT INTO ${schema}.state SELECT '', '', ${LEDGER_MARK}, '', NULL, 0, 0, 0 FROM ${schema}.ledger;
+    INSERT INTO ${schema}.index_entries SELECT id, '', '', '', ${LEDGER_MARK}
+      FROM ${schema}.ledger, (SELECT 0 AS id UNION SELECT id FROM ${schema}.indexes WHERE is_built) AS built;
+    CREATE OR REPLACE VIEW ${schema}.documents AS
       SELECT split_part(path, ' ', 1) AS namespace, substr(path, strpos(path, ' ') + 1) AS key, document, value, block, tx
-      FROM ${schema}.state, encode(head || tail, 'escape') AS path`
+      FROM ${schema}.state, encode(head || tail, 'escape') AS path WHERE head <> ''`
 }
 
 /** The columns that hold a path. */
@@ -88,15 +99,16 @@ export interface Cut {
 
 /**
  * Wraps a query so that its rows end with the one that reaches a total size. PostgreSQL knows the length of a value without
- * reading it.
+ * reading it. The column `place` numbers the rows.
  *
  * @param size an expression for the bytes of a row
  * @param order the query's order
  */
 export function upToBytes(query: string, size: string, order: string, maxBytes: string): string {
   return `SELECT *, total >= ${maxBytes} AS is_cut FROM (
-      SELECT *, sum(${size}) OVER (ORDER BY ${order} ROWS UNBOUNDED PRECEDING) AS total FROM (${query}) AS page
-    ) AS sized WHERE total - (${size}) < ${maxBytes} ORDER BY ${order}`
+      SELECT *, sum(${size}) OVER earlier AS total, (row_number() OVER earlier)::int AS place FROM (${query}) AS page
+      WINDOW earlier AS (ORDER BY ${order} ROWS UNBOUNDED PRECEDING)
+    ) AS sized WHERE total - (${size}) < ${maxBytes}`
 }
 
 /** Transposes rows into one array for each column, which is what `unnest` takes. There must be at least one row. */

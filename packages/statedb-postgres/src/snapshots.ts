@@ -17,14 +17,15 @@ export class Snapshot {
   private readonly idle: NodeJS.Timeout
   private isOpen = true
 
-  constructor(use: Use, schema: string, timeoutMs: number) {
+  /** @param fix runs the first query, which is what fixes the snapshot */
+  constructor(use: Use, fix: (session: Session) => Promise<unknown>, timeoutMs: number) {
     const begun = Promise.withResolvers<Session | undefined>()
     this.session = begun.promise
     // The server ends a transaction that is idle for this long, and its place must not stay taken.
     this.idle = setTimeout(() => this.end(), timeoutMs).unref()
     this.ended = use(async (session) => {
-      // The first query fixes the snapshot, not BEGIN.
-      await session.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT FROM ${schema}.ledger`)
+      await session.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+      await fix(session)
       begun.resolve(session)
       await this.ending.promise
       await this.statements.idle()
@@ -71,9 +72,9 @@ export class Snapshots {
   }
 
   /** Returns a snapshot of the current state, or undefined if the share is used up or the server failed. */
-  async begin(use: Use, schema: string): Promise<Snapshot | undefined> {
+  async begin(use: Use, fix: (session: Session) => Promise<unknown>): Promise<Snapshot | undefined> {
     if (this.open.size >= this.limit) return undefined
-    const snapshot = new Snapshot(use, schema, this.timeoutMs)
+    const snapshot = new Snapshot(use, fix, this.timeoutMs)
     this.open.add(snapshot)
     void snapshot.ended.then(() => this.open.delete(snapshot))
     return (await snapshot.session) && snapshot

@@ -27,6 +27,7 @@ import {
 } from '@heddle/storage'
 import { type Bind, documentFilter } from './filter.ts'
 import { Indexes } from './indexes.ts'
+import { advanceMarks, commonMark, decodeMark, queryWithMark, type Read, stateMark } from './marks.ts'
 import { inTransaction, type Pool, type Session } from './pool.ts'
 import { type Cut, columnsOf, documentColumn, entryOf, type StateRow, splitPath, upToBytes } from './schema.ts'
 import type { Snapshot, Snapshots, Use } from './snapshots.ts'
@@ -54,8 +55,6 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
   private readonly writer: PostgresStateDB | undefined
   private readonly indexes: Indexes
   private readonly commits = new Mutex()
-  /** The connections on which the save point has been checked. */
-  private readonly trusted = new WeakSet<object>()
   /** Whether the server may still be running a commit whose response was lost. */
   private isInDoubt = false
   private retained: Snapshot | undefined
@@ -80,7 +79,7 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
   static open(connections: Connections, schema: string, label: string): Promise<StateDB> {
     return connections.pool.use(async (session) => {
       // A killed peer may have left a commit running.
-      const db = new PostgresStateDB(connections, schema, label, await savePointIn(session, schema, true))
+      const db = new PostgresStateDB(connections, schema, label, await savePointIn(session, schema, label, true))
       await db.indexes.load(session)
       return withSnapshots(db, () => new PostgresStateDB(connections, schema, label, undefined, db))
     })
@@ -88,7 +87,9 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
 
   async retain(): Promise<boolean> {
     this.retainedIndexes = this.indexes.allBuilt()
-    this.retained = await this.connections.snapshots.begin(this.writer!.use, this.schema)
+    const { writer, schema, label } = this
+    const fix = (session: Session) => writer!.checkSavePoint(() => savePointIn(session, schema, label, false))
+    this.retained = await this.connections.snapshots.begin(writer!.use, fix)
     return this.retained !== undefined
   }
 
@@ -107,7 +108,7 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
     const lookups = `SELECT n::int, ${COLUMNS} FROM unnest($1::bytea[], $2::bytea[]) WITH ORDINALITY AS keys (h, t, n),
       LATERAL (SELECT * FROM ${this.schema}.state WHERE head = h AND tail_hash = t LIMIT 1) AS found`
     const text = upToBytes(lookups, ROW_BYTES, 'n', '$3::bigint')
-    const rows = await this.use((session) => session.query<StateRow & Cut & { n: number }>(text, [...columnsOf(paths), maxBytes]))
+    const rows = await this.read<StateRow & { n: number }>(stateMark(this.schema), text, [...columnsOf(paths), maxBytes])
     const found = new Map(rows.map((row) => [row.n - 1, this.decode(row)]))
     const last = rows.at(-1)
     return Array.from({ length: last?.is_cut ? last.n : keys.length }, (_, i) => found.get(i))
@@ -121,17 +122,9 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
   async erase(): Promise<void> {
     // VACUUM keeps the rows that an open snapshot can see.
     await this.connections.snapshots.drain()
-    const entries = `${this.schema}.index_entries`
-    const tables = `${this.schema}.state, ${entries}`
-    await this.use(async (session) => {
-      await session.query(`VACUUM ${tables}`, [], { hasTimeout: false })
-      // ANALYZE keeps the old statistics of an empty table. No other session sees this row. The state always has the queue of erasures.
-      await inTransaction(session, async () => {
-        await session.query(`INSERT INTO ${entries} VALUES (0, '', '', '', '')`)
-        await session.query(`ANALYZE ${tables}`, [], { hasTimeout: false })
-        await session.query(`DELETE FROM ${entries} WHERE head = ''`)
-      })
-    })
+    // ANALYZE would keep the old statistics of an empty table, but each has its mark.
+    const text = `VACUUM (ANALYZE) ${this.schema}.state, ${this.schema}.index_entries`
+    await this.use((session) => session.query(text, [], { hasTimeout: false }))
   }
 
   protected async scan(
@@ -148,9 +141,9 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
       return `head ${onHead} ${first} AND (head, tail) ${onPath} (${first}, ${bind(tail)})`
     }
     const tests = [bound(from, '>=', '>='), ...(to === undefined ? [] : [bound(to, '<=', '<')]), documentFilter(conditions, bind)]
-    const query = `SELECT ${COLUMNS} FROM ${this.schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
+    const query = `SELECT ${COLUMNS} FROM ${this.schema}.state WHERE head <> '' AND ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
     const text = upToBytes(query, ROW_BYTES, 'head, tail', bind(STATE_PAGE_BYTES))
-    const read = () => this.use((session) => session.query<StateRow & Cut>(text, values))
+    const read = () => this.read<StateRow>(stateMark(this.schema), text, values)
     const rows = await (conditions.length > 0 && this.retained === undefined ? this.connections.filters.run(read) : read())
     return { rows: rows.map((row) => this.decode(row)), isCut: rows.at(-1)?.is_cut ?? false }
   }
@@ -162,7 +155,7 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
       )
     const source: IndexedSource = {
       indexes: this.indexes.built(namespace, this.retainedIndexes),
-      scan: (index, rows) => this.indexes.scan(namespace, index, rows, this.use),
+      scan: (index, rows) => this.indexes.scan(namespace, index, rows, this.read),
       getMany: (keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (start) => this.range(namespace, start, ''),
     }
@@ -171,17 +164,17 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
   }
 
   protected readSavePoint(): Promise<Height | undefined> {
-    this.assertOpen()
-    return this.connections.pool.use((session) => savePointIn(session, this.schema, this.isInDoubt))
+    // An index loses its mark only after it has left this list, which it does between commits.
+    return this.commits.run(() => {
+      const built = [...this.indexes.allBuilt()].map(({ id }) => id)
+      return this.use((session) => savePointIn(session, this.schema, this.label, this.isInDoubt, built))
+    })
   }
 
   protected async write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
     const commit = async (session: Session): Promise<void> => {
-      const updated = await session.query(
-        `UPDATE ${this.schema}.ledger SET block = $1, tx = $2 WHERE (block, tx) IS NOT DISTINCT FROM ($3, $4) RETURNING 1`,
-        [savePoint.blockNumber, savePoint.txNumber, previous?.blockNumber, previous?.txNumber],
-      )
-      if (updated.length === 0) throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
+      if (!(await advanceMarks(session, this.schema, savePoint, previous)))
+        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       for (const chunk of this.requestsOf(writes.values())) {
         await this.writeRows(session, chunk)
         await this.indexes.update(session, chunk)
@@ -230,8 +223,22 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
     return this.verified(entryOf(row), Number(row.checksum))
   }
 
+  private readonly read: Read = <R>(...args: Parameters<Read>) =>
+    this.use(async (session) => {
+      const run = async (): Promise<[Height | undefined, (R & Cut)[]]> => {
+        const { mark, rows } = await queryWithMark<R>(session, this.schema, ...args)
+        return [savePointOf(mark, this.label), rows]
+      }
+      // The save point of a snapshot was checked when it began.
+      const isSnapshot = this.retained !== undefined && session === (await this.retained.session)
+      return isSnapshot ? (await run())[1] : (this.writer ?? this).checkedRead(run)
+    })
+
   private readonly use: Use = async (task) => {
-    if (this.writer === undefined) return this.useAny(task)
+    if (this.writer === undefined) {
+      this.assertOpen()
+      return this.connections.pool.use(task)
+    }
     if (this.retained === undefined) {
       const result = await this.writer.use(task)
       if (this.retained === undefined) return result
@@ -239,22 +246,21 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
     }
     return this.retained.use(task)
   }
-
-  private async useAny<T>(task: (session: Session) => Promise<T>): Promise<T> {
-    this.assertOpen()
-    return this.connections.pool.use(async (session) => {
-      if (!this.trusted.has(session.id)) {
-        await this.checkSavePoint(() => savePointIn(session, this.schema, false))
-        this.trusted.add(session.id)
-      }
-      return task(session)
-    })
-  }
 }
 
 /** @param awaitsCommit whether to wait for a transaction that has changed the save point to end */
-async function savePointIn(session: Session, schema: string, awaitsCommit: boolean): Promise<Height | undefined> {
-  const text = `SELECT block, tx FROM ${schema}.ledger ${awaitsCommit ? 'FOR SHARE' : ''}`
-  const [row] = await session.query<{ block: string | null; tx: string | null }>(text)
-  return row?.block == null ? undefined : { blockNumber: Number(row.block), txNumber: Number(row.tx) }
+async function savePointIn(
+  session: Session,
+  schema: string,
+  label: string,
+  awaitsCommit: boolean,
+  indexIds?: readonly string[],
+): Promise<Height | undefined> {
+  if (awaitsCommit) await session.query(`SELECT FROM ${schema}.ledger FOR SHARE`)
+  return savePointOf(await commonMark(session, schema, indexIds), label)
+}
+
+function savePointOf(mark: Buffer | null, label: string): Height | undefined {
+  if (mark === null) throw new StateError('STATE_DB_DIVERGED', `${label} was emptied, or only partly restored`)
+  return decodeMark(mark)
 }

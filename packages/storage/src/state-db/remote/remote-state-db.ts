@@ -125,20 +125,24 @@ export abstract class RemoteStateDB implements StateDB {
   }
 
   /**
-   * Reads the server's save point and checks that this peer wrote it. Call it before trusting a new connection: after a
-   * failover or a restore, the server has older values, and the peer would validate transactions differently from others.
+   * Runs a read that also returns the server's save point, and checks that this peer wrote it. Take both from the same statement or
+   * response: after a failover or a restore the server has older values, and a proxy hides that by keeping the connection open.
    *
    * @throws StateError STATE_DB_DIVERGED
    */
-  protected async checkSavePoint(read: () => Promise<Height | undefined>): Promise<Height | undefined> {
+  protected async checkedRead<T>(read: () => Promise<readonly [savePoint: Height | undefined, result: T]>): Promise<T> {
     const confirmed = this.#confirmed
-    const found = await read()
-    if (isAtMost(confirmed, found) && isAtMost(found, this.#sent)) return found
-    const advice = isAtMost(confirmed, found)
-      ? 'another process writes to it, such as a copy of this peer'
-      : 'the server has lost data; restart the peer, which replays the missing blocks'
-    const message = `${this.label} is at ${describe(found)}, but the peer has written ${describe(confirmed)}: ${advice}`
-    throw new StateError('STATE_DB_DIVERGED', message, { found, expected: confirmed })
+    const [found, result] = await read()
+    const isAhead = !isAtMost(found, this.#sent)
+    if (isAtMost(confirmed, found) && !isAhead) return result
+    const cause = isAhead ? 'another process writes to it, such as a copy of this peer' : 'the server has lost data'
+    const message = `${this.label} is at ${describe(found)}, but the peer has written ${describe(confirmed)}: ${cause}`
+    throw new StateError('STATE_DB_DIVERGED', message, { found, expected: confirmed, isAhead })
+  }
+
+  /** A `checkedRead` of the save point alone. */
+  protected checkSavePoint(read: () => Promise<Height | undefined>): Promise<Height | undefined> {
+    return this.checkedRead(() => read().then((found) => [found, found]))
   }
 
   /**
