@@ -4,13 +4,13 @@ import https from 'node:https'
 import { STATE_PAGE_BYTES, StateError } from '@heddle/api/state-db'
 import { readAtMost } from '@heddle/api/utilities'
 import { ConnectionShare, isTlsFailure, type StateServer } from '@heddle/storage'
+import { type Credentials, Login, LoginRefused } from './login.ts'
 
 /** A response whose status is a success, or one that the caller expects. */
 export interface Reply<T> {
   readonly status: number
   readonly body: T
-  /** Identifies the connection that carried it. */
-  readonly connection: object
+  readonly headers: http.IncomingHttpHeaders
 }
 
 /** A document with the attachment `bytes`, which is sent as it is. In base64, it could exceed the length of a string. */
@@ -51,19 +51,18 @@ export async function fitting<T>(
 export class CouchClient {
   /** The server's URL without credentials and without a final slash. */
   readonly url: string
-  /** For `_find`, which may read a whole namespace, and for views, which wait until their index is current. */
-  readonly filters: ConnectionShare
+  /** For views, which wait until their index is current. */
   readonly views: ConnectionShare
   readonly #server: StateServer
   readonly #transport: typeof http | typeof https
   readonly #agent: http.Agent
-  #authorization: string | undefined
+  readonly #login: Login
   #wasAccepted = false
 
   constructor(server: StateServer) {
     this.url = server.url.href.replace(/\/$/, '')
-    this.filters = new ConnectionShare(server.connections)
-    this.views = ConnectionShare.sizeOf(server.connections) === 0 ? this.filters : new ConnectionShare(server.connections)
+    this.views = new ConnectionShare(server.connections)
+    this.#login = new Login(server, (body, credentials) => this.#send('POST', '_session', body, STATE_PAGE_BYTES, credentials))
     this.#server = server
     this.#transport = server.url.protocol === 'https:' ? https : http
     this.#agent = new this.#transport.Agent({ keepAlive: true, maxSockets: server.connections, ...server.tls })
@@ -86,11 +85,11 @@ export class CouchClient {
   ): Promise<Reply<T>> {
     let reply: Reply<T>
     try {
-      reply = await this.#send(method, path, body, maxBytes)
+      reply = await this.#login.send((credentials) => this.#send<T>(method, path, body, maxBytes, credentials))
     } catch (cause) {
       if (cause instanceof ResponseTooLarge) throw cause
       const reason = (cause as Error).message || String((cause as { code?: string }).code)
-      throw this.#error(isTlsFailure(cause) ? 'denied' : 'unavailable', reason, cause)
+      throw this.#error(cause instanceof LoginRefused || isTlsFailure(cause) ? 'denied' : 'unavailable', reason, cause)
     }
     const { status } = reply
     this.#wasAccepted ||= status < 300
@@ -99,10 +98,7 @@ export class CouchClient {
     // Other reasons may quote a document.
     const detail = [401, 403, 404].includes(status) ? `: ${reason ?? ''}` : ''
     const message = `${method} /${path} returned ${status} ${errorName(error)}${detail}`
-    if (status === 401 || status === 403) {
-      this.#authorization = undefined
-      throw this.#error('denied', message)
-    }
+    if (status === 401 || status === 403) throw this.#error('denied', message)
     throw this.#error(status >= 500 || status === 408 || status === 429 ? 'unavailable' : 'failed', message)
   }
 
@@ -110,9 +106,14 @@ export class CouchClient {
     this.#agent.destroy()
   }
 
-  async #send<T>(method: string, path: string, body: object | string | undefined, maxBytes: number): Promise<Reply<T>> {
-    const { username, password, timeoutMs } = this.#server
-    this.#authorization ??= `Basic ${Buffer.from(`${username}:${password()}`).toString('base64')}`
+  async #send<T>(
+    method: string,
+    path: string,
+    body: object | string | undefined,
+    maxBytes: number,
+    credentials: Credentials,
+  ): Promise<Reply<T>> {
+    const { timeoutMs } = this.#server
     const { contentType, content } =
       body instanceof Multipart
         ? body
@@ -120,7 +121,7 @@ export class CouchClient {
     const headers = {
       accept: 'application/json',
       'content-type': contentType,
-      ...(username !== '' && { authorization: this.#authorization }),
+      ...credentials,
     }
     const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
       const options = { method, headers, agent: this.#agent, timeout: timeoutMs }
@@ -128,15 +129,15 @@ export class CouchClient {
       request.on('timeout', () => request.destroy(new Error(`no response within ${timeoutMs} ms`)))
       request.on('error', reject).end(content)
     })
-    const { socket: connection, statusCode: status = 0 } = response
+    const { statusCode: status = 0 } = response
     const bytes = await readAtMost(response, maxBytes, () => new ResponseTooLarge())
     if (status < 300 && response.headers['content-type'] === 'application/octet-stream')
-      return { status, body: bytes as T, connection }
+      return { status, body: bytes as T, headers: response.headers }
     const text = bytes.toString()
     // A proxy's error page is not JSON. Neither is a stream of rows that CouchDB had to break off, which must fail.
     const parsed = status >= 300 && !text.startsWith('{') ? { error: response.statusMessage } : parseBody(text)
     if (status < 300 && parsed.error !== undefined) throw new Error(`the response was truncated: ${errorName(parsed.error)}`)
-    return { status, body: parsed as T, connection }
+    return { status, body: parsed as T, headers: response.headers }
   }
 
   #error(kind: 'denied' | 'unavailable' | 'failed', reason: string, cause?: unknown): StateError {

@@ -1,7 +1,6 @@
-// The documents of a state database. README.md describes them for the reader of a database.
+// The documents of a state database. docs/reference/formats.md describes them for the reader of a database.
 
 import { isUtf8 } from 'node:buffer'
-import { compareUtf8 } from '@heddle/api/ledger'
 import { plainBytes } from '@heddle/api/model'
 import type { Height, StateWrite } from '@heddle/api/state-db'
 import { asBuffer, ByteReader, ByteWriter } from '@heddle/api/utilities'
@@ -11,10 +10,12 @@ import { documentOf, type Json, type StateEntry, splitStatePath, statePath, valu
 export const VALUE_PREFIX = '/'
 /** The first character after `VALUE_PREFIX`. */
 export const VALUES_END = '0'
-/** Precedes the path in the ID of an empty document that marks a JSON value as too large for queries in the server. */
+/** In format 1, this precedes the path in the ID of an empty document that marks a large JSON value. */
 export const OVERSIZED_PREFIX = '?'
 export const OVERSIZED_END = '@'
 export const LEDGER_ID = 'ledger'
+/** Has the same `origin` as the ledger document, but only in the database that the peer has written itself. */
+export const ORIGIN_ID = '_local/origin'
 
 /** Larger values and metadata are attachments, which CouchDB neither parses nor counts toward `max_document_size`. */
 const MAX_INLINE_BYTES = 64 << 10
@@ -28,15 +29,24 @@ const MIN_NORMAL = 2 ** -1022
 /** `bytes` is a value or a batch. An attachment has `data` only if that was requested. */
 type Attachments = { [name in 'bytes' | 'metadata']?: { readonly content_type?: string; readonly data?: string } }
 
-/** The record of a database's owner and save point. Its attachment is the last batch, which may be partly applied. */
+/** The record of a database's owner and save point. During a commit, its attachment is the batch, which may be partly applied. */
 export interface LedgerDocument {
   readonly _rev?: string
+  readonly _conflicts?: readonly string[]
   readonly format: number
   readonly owner: string
   /** Of the two databases that a channel has during a rebuild, the one with the higher generation is the newer. */
   readonly generation: number
   readonly isStaging: boolean
+  /** A random ID of the database. Format 1 has none. */
+  readonly origin?: string
   readonly savePoint?: Height | undefined
+  /** During a commit, the save point before it. */
+  readonly previous?: Height | undefined
+  /** The indexes that are built, by ID, with their definitions as JSON text. */
+  readonly indexes?: Readonly<Record<string, { readonly namespace: string; readonly definition: string }>>
+  /** Lists this document in each of those indexes. */
+  readonly entries?: Readonly<Record<string, number>>
   readonly _attachments?: Attachments | undefined
 }
 
@@ -49,22 +59,21 @@ export interface ValueDocument {
   readonly metadata?: string
   readonly text?: string
   readonly base64?: string
+  /** The value's entry in each index, in hex. */
+  readonly entries?: Readonly<Record<string, string>>
   readonly _attachments?: Attachments
 }
 
 /** Returns the `namespace` field of a namespace's documents. It has no control characters, which CouchDB's collation ignores. */
-export function namespaceField(namespace: string): string {
+function namespaceField(namespace: string): string {
   return statePath(namespace, '').slice(0, -1)
 }
 
-/**
- * Returns the fields of a value's document as JSON text without braces, and whether the value is too large to have a JSON
- * copy. Whatever the entry, they stay below 2 MB without the attachments.
- */
-export function encodeDocument({ namespace, key, value, metadata, version }: StateEntry): {
-  fields: string
-  isOversized: boolean
-} {
+/** Returns the fields of a value's document as JSON text without braces. With up to 200 indexes, they stay below 2 MB without the attachments. */
+export function encodeDocument(
+  { namespace, key, value, metadata, version }: StateEntry,
+  entries: Record<string, string>,
+): string {
   const attachments: Attachments = {}
   const inlineOrAttach = (name: keyof Attachments, bytes: Uint8Array): string | undefined => {
     const data = asBuffer(bytes).toString('base64')
@@ -80,12 +89,18 @@ export function encodeDocument({ namespace, key, value, metadata, version }: Sta
     metadata: metadata && inlineOrAttach('metadata', metadata),
     ...(isText ? { text: asBuffer(value).toString() } : { base64: inlineOrAttach('bytes', value) }),
     ...(Object.keys(attachments).length > 0 && { _attachments: attachments }),
+    ...(Object.keys(entries).length > 0 && { entries }),
   }).slice(1, -1)
   const document = documentOf(key, value)
-  if (document === undefined) return { fields, isOversized: false }
+  if (document === undefined) return fields
   const json = couchJson(document)
   const isOversized = Buffer.byteLength(json) + (json.match(/\de\+/g)?.length ?? 0) * MAX_NUMBER_BYTES > MAX_JSON_BYTES
-  return { fields: isOversized ? fields : `"value":${json},${fields}`, isOversized }
+  return isOversized ? fields : `"value":${json},${fields}`
+}
+
+/** Returns the result of `encodeDocument` without the entries, which depend on the indexes at the time. */
+export function withoutEntries(fields: string): string {
+  return fields.replace(/,"entries":\{[\w":,]*\}$/, '')
 }
 
 /** Decodes a document whose attachments are included. The caller compares the checksum, which covers missing fields. */
@@ -99,18 +114,14 @@ export function decodeDocument(document: ValueDocument): StateEntry {
   }
 }
 
-/**
- * Serializes JSON for CouchDB. Names are sorted, because CouchDB compares objects in the order of their fields. What its
- * parser refuses is replaced by the nearest thing: a lone surrogate by U+FFFD, and an extreme number by a finite one or zero.
- */
-export function couchJson(value: Json): string {
+/** Serializes JSON, with the nearest thing for what CouchDB refuses: U+FFFD for a lone surrogate, and a finite number or zero for an extreme one. */
+function couchJson(value: Json): string {
   if (typeof value === 'string') return JSON.stringify(value.toWellFormed())
   if (typeof value === 'number')
     return Math.abs(value) < MIN_NORMAL ? '0' : String(Math.max(-Number.MAX_VALUE, Math.min(value, Number.MAX_VALUE)))
   if (typeof value !== 'object' || value === null) return String(value)
   if (Array.isArray(value)) return `[${value.map(couchJson)}]`
-  const fields = Object.entries(value).sort(([a], [b]) => compareUtf8(a, b))
-  return `{${fields.map(([name, each]) => `${couchJson(name)}:${couchJson(each)}`)}}`
+  return `{${Object.entries(value).map(([name, each]) => `${couchJson(name)}:${couchJson(each)}`)}}`
 }
 
 /** Encodes a batch for the attachment of the ledger document. */

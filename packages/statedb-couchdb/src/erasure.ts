@@ -7,7 +7,7 @@ import { statePath } from '@heddle/storage'
 import { LEDGER_ID, OVERSIZED_PREFIX, VALUE_PREFIX } from './documents.ts'
 
 /** CouchDB's default `max_document_id_number`. */
-const MAX_PURGED_IDS = 100
+export const MAX_PURGED_IDS = 100
 const CHANGES_PER_REQUEST = 1_000
 const POLL_INTERVAL_MS = 100
 /** A longer compaction goes on unobserved, because a peer that stops waits for its erasure. */

@@ -1,4 +1,3 @@
-import { hash } from 'node:crypto'
 import {
   type ErasedValues,
   type Height,
@@ -10,16 +9,30 @@ import {
 import { BoundedMap, Mutex } from '@heddle/api/utilities'
 import {
   type Candidates,
+  findInIndexes,
+  type IndexedSource,
   type JsonQuery,
   type QueryPosition,
   RemoteStateDB,
   type RowPage,
-  readPages,
   type StateEntry,
   statePath,
+  statePathEnd,
   valueChecksum,
 } from '@heddle/storage'
-import { type CouchClient, errorName, fitting, Multipart } from './client.ts'
+import {
+  assertAnswered,
+  ledgerIn,
+  MAX_DOCUMENTS_PER_REQUEST,
+  type Query,
+  type Results,
+  type Row,
+  rowsBetween,
+  rowsOf,
+  WITNESSES,
+} from './checked-reads.ts'
+import { type CouchClient, Multipart } from './client.ts'
+import { DocumentWriter, MAX_CACHED_REVISIONS, revisionOf } from './document-writer.ts'
 import {
   decodeBatch,
   decodeDocument,
@@ -27,66 +40,41 @@ import {
   encodeDocument,
   LEDGER_ID,
   type LedgerDocument,
-  OVERSIZED_END,
-  OVERSIZED_PREFIX,
   VALUE_PREFIX,
   VALUES_END,
   type ValueDocument,
 } from './documents.ts'
-import { compact, displacePurges, erasedIds, type Request } from './erasure.ts'
-import { CouchQueries } from './queries.ts'
+import { compact, displacePurges, erasedIds } from './erasure.ts'
+import { CouchIndexes, type ViewRow, WITNESS_RANGE } from './indexes.ts'
 
-const MAX_DOCUMENTS_PER_REQUEST = 256
-const MAX_CACHED_REVISIONS = 100_000
-/** The revisions of longer IDs are not cached, which bounds the cache's memory. */
-const MAX_CACHED_ID_LENGTH = 256
-/** Marks the revision of a document that does not exist. The revision of its tombstone follows, if it has one. */
-const ABSENT = '!'
-
-/** A row of `_all_docs`. A requested ID that never existed has no value, and a deleted document is null. */
-interface Row {
-  readonly key: string
-  readonly value?: { readonly rev: string; readonly deleted?: boolean }
-  readonly doc?: ValueDocument | null
-  readonly error?: string
-}
-
-const revisionOf = ({ value }: Row): string => (value === undefined ? ABSENT : value.deleted ? ABSENT + value.rev : value.rev)
+const idOf = ({ namespace, key }: { namespace: string; key: string }): string => VALUE_PREFIX + statePath(namespace, key)
 const sizeOf = (entry: StateEntry | undefined): number => (entry?.value.length ?? 0) + (entry?.metadata?.length ?? 0)
-
-/**
- * Returns the revision history with which a document is created. CouchDB accepts an ordinary creation over any tombstone, so one that
- * arrived late would bring back a key that a later block has deleted. With a revision that depends only on the content and the tombstone
- * before it, the late request repeats one that the server already has, and changes nothing.
- */
-function revisionHistory(tombstone: string, fields: string): { start: number; ids: string[] } {
-  const [depth = '0', parent] = tombstone === '' ? [] : tombstone.split('-')
-  const ids = [hash('sha256', tombstone + fields).slice(0, 32), ...(parent === undefined ? [] : [parent])]
-  return { start: Number(depth) + 1, ids }
-}
+/** Returns the last save point whose documents are all written. */
+const completed = (ledger: LedgerDocument): Height | undefined => (ledger._attachments ? ledger.previous : ledger.savePoint)
+/** An update sequence begins with the number of updates that the database has had. */
+const updatesIn = (sequence: string | undefined): number => Number.parseInt(sequence ?? '', 10)
 
 /**
  * The state of one channel in one database.
  *
  * CouchDB updates only single documents atomically. A commit therefore first replaces the ledger document, with the save
- * point and the whole batch, and then writes the values. If it is interrupted, the batch is applied from that document
- * before anything is read.
+ * point and the whole batch, then writes the values, and then removes the batch. If it is interrupted, the batch is applied
+ * from that document before anything is read.
  */
 export class CouchStateDB extends RemoteStateDB {
   private readonly client: CouchClient
   private readonly name: string
-  private readonly queries: CouchQueries
-  /** Serializes commits and recovery. */
+  private readonly indexes: CouchIndexes
+  private readonly writer: DocumentWriter
+  /** Serializes all writes. */
   private readonly mutex = new Mutex()
-  /** The revisions that reads and writes have seen. An update must name the current one. */
-  private readonly revisions = new BoundedMap<string, string>(MAX_CACHED_REVISIONS)
-  /** The paths of the values that are too large for queries in the server. */
-  private readonly oversized = new Set<string>()
   /** The IDs of the documents that recovery has written. An earlier request for one of them may still be on its way. */
   private readonly repeated = new BoundedMap<string, true>(MAX_CACHED_REVISIONS)
-  /** The connections on which the save point has been checked. */
-  private readonly trusted = new WeakSet<object>()
   private ledger: LedgerDocument
+  /** The number of updates that the database was last seen to have had. */
+  private seenUpdates = 0
+  /** The ledger document was written after this many updates. A replica that lacks any of them has had fewer. */
+  private updates = 0
   private needsRecovery = true
 
   private constructor(client: CouchClient, name: string, ledger: LedgerDocument) {
@@ -94,17 +82,14 @@ export class CouchStateDB extends RemoteStateDB {
     this.client = client
     this.name = name
     this.ledger = ledger
-    this.queries = new CouchQueries({
-      request: async (method, path, body, expected, maxBytes) => {
-        await this.recovered()
-        return this.request(method, path, body, expected, maxBytes)
-      },
-      decode: (documents) => this.decodePage(documents),
-      getMany: (namespace, keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
-      range: (namespace, start) => this.range(namespace, start, ''),
-      oversized: this.oversized,
-      shares: client,
-    })
+    this.writer = new DocumentWriter(this.label, this.request)
+    const deps = {
+      request: this.request,
+      readView: this.readView.bind(this),
+      addEntries: this.addEntries.bind(this),
+      record: async (change: () => void) => void (await this.rewriteLedger(change)),
+    }
+    this.indexes = new CouchIndexes(deps, ledger)
   }
 
   static async open(client: CouchClient, name: string, ledger: LedgerDocument): Promise<CouchStateDB> {
@@ -116,12 +101,12 @@ export class CouchStateDB extends RemoteStateDB {
   async getMany(namespace: string, keys: readonly string[], maxBytes = Infinity): Promise<(StateEntry | undefined)[]> {
     await this.recovered()
     const ledger = this.ledger
-    const ids = keys.map((key) => VALUE_PREFIX + statePath(namespace, key))
+    const ids = keys.map((key) => idOf({ namespace, key }))
     const entries: (StateEntry | undefined)[] = []
     let bytes = 0
-    for await (const row of this.rows(ids, true)) {
-      // A revision from before a commit must not replace the one that the commit has cached.
-      if (ledger === this.ledger) this.remember(row.key, revisionOf(row))
+    for await (const row of rowsOf(this.atSavePoint, ids, true)) {
+      // A revision from before a write must not replace the one that the write has cached.
+      if (ledger === this.ledger && !this.needsRecovery) this.writer.remember(row.key, revisionOf(row))
       entries.push(row.doc ? await this.decode(row.doc) : undefined)
       bytes += sizeOf(entries.at(-1))
       if (bytes >= maxBytes) break
@@ -130,91 +115,114 @@ export class CouchStateDB extends RemoteStateDB {
   }
 
   setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
-    return this.queries.setIndexes(namespace, indexes)
+    return this.indexes.set(namespace, indexes)
   }
 
-  /** Purges the tombstones of the values, drops the last batch and removes all old revisions. */
+  /** Purges the tombstones of the values and removes all old revisions, including those with a batch. */
   async erase(namespaces: readonly string[], values?: ErasedValues): Promise<void> {
-    const request: Request = (...args) => this.request(...args)
-    for await (const ids of erasedIds(request, namespaces, values)) await this.mutex.run(() => this.purge(ids))
-    await displacePurges(request)
-    const replaced = await this.mutex.run(async () => {
-      await this.recover()
-      const { _rev, savePoint } = this.ledger
-      await this.replaceLedger(savePoint)
-      this.needsRecovery = false
-      return _rev!
-    })
-    await this.queries.compact()
-    await compact(request, replaced)
+    for await (const ids of erasedIds(this.request, namespaces, values)) await this.change(() => this.purge(ids))
+    await displacePurges(this.request)
+    const replaced = await this.rewriteLedger()
+    await this.indexes.compact()
+    await compact(this.request, replaced)
   }
 
   protected async scan(from: string, to: string | undefined, limit: number): Promise<RowPage<StateEntry>> {
     await this.recovered()
-    const { rows, isCut } = await this.readRows(VALUE_PREFIX + from, to === undefined ? VALUES_END : VALUE_PREFIX + to, limit)
-    const entries = await this.decodePage(rows.map(({ doc }) => doc!))
+    const end = to === undefined ? VALUES_END : VALUE_PREFIX + to
+    const { rows, isCut } = await rowsBetween(this.atSavePoint, VALUE_PREFIX + from, end, limit)
+    const entries = await this.decodePage(rows)
     return { rows: entries, isCut: isCut || entries.length < rows.length }
   }
 
   protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
-    return this.queries.find(namespace, query, after)
+    const source: IndexedSource = {
+      indexes: this.indexes.built(namespace),
+      scan: (index, range) => this.indexes.scan(namespace, index, range),
+      getMany: (keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
+      range: (start) => this.range(namespace, start, ''),
+    }
+    return findInIndexes(source, query, after)
   }
 
   protected readSavePoint(): Promise<Height | undefined> {
     return this.mutex.run(async () => {
       await this.recover()
-      return (await this.readLedger()).savePoint
+      return completed(await this.readLedger())
     })
   }
 
-  protected write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
-    return this.mutex.run(async () => {
-      await this.recover()
+  protected async write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
+    await this.change(async () => {
       const { savePoint: stored } = this.ledger
       if (stored?.blockNumber !== previous?.blockNumber || stored?.txNumber !== previous?.txNumber)
         throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       try {
-        await this.replaceLedger(savePoint, encodeBatch(writes))
-        for (const request of this.requestsOf(writes.values())) await this.apply(request, new Map())
+        await this.replaceLedger({ savePoint, previous }, encodeBatch(writes))
+        for (const request of this.requestsOf(writes.values())) await this.apply(request)
+        await this.replaceLedger()
       } catch (cause) {
         if (!(cause instanceof StateError) || cause.duty !== 'retry') throw cause
         throw new StateError('STATE_DB_OUTCOME_UNKNOWN', cause.message, {}, { cause })
       }
-      // Tells reads that overlapped this commit that their revisions may be old.
+    })
+  }
+
+  /** Runs a task that writes. Reads wait for it, and for a recovery if it fails. */
+  private change<T>(task: () => Promise<T>): Promise<T> {
+    return this.mutex.run(async () => {
+      await this.recover()
+      this.needsRecovery = true
+      const result = await task()
+      // Tells reads that overlapped the task that their revisions may be old.
       this.ledger = { ...this.ledger }
       this.needsRecovery = false
+      return result
+    })
+  }
+
+  /** Writes the ledger document with the same save point, and returns the revision that it has replaced. */
+  private rewriteLedger(before?: () => void): Promise<string> {
+    return this.change(async () => {
+      const { _rev } = this.ledger
+      before?.()
+      await this.replaceLedger()
+      return _rev!
     })
   }
 
   /** Purges those of some documents that are deleted. A tombstone stays where it may have to stop a late request; see `revisionHistory`. */
   private async purge(ids: readonly string[]): Promise<void> {
-    await this.recover()
     const tombstones: Record<string, string[]> = {}
-    for await (const { key, value } of this.rows(ids, false))
+    for await (const { key, value } of rowsOf(this.atRevision, ids, false))
       if (value?.deleted && !this.repeated.has(key)) tombstones[key] = [value.rev]
     if (Object.keys(tombstones).length === 0) return
     await this.request('POST', '_purge', tombstones)
-    for (const id of Object.keys(tombstones)) this.revisions.delete(id)
-    // Tells reads that overlapped the purge that their revisions may be old.
-    this.ledger = { ...this.ledger }
+    for (const id of Object.keys(tombstones)) this.writer.revisions.delete(id)
   }
 
-  /** Changes the ledger document. The caller clears `needsRecovery` when the database agrees with it. */
-  private async replaceLedger(savePoint: Height | undefined, batch?: Uint8Array): Promise<void> {
-    const ledger = { ...this.ledger, savePoint, _attachments: undefined }
+  private addEntries(namespace: string, start: string): Promise<string | undefined> {
+    return this.change(async () => {
+      const [from, to] = [idOf({ namespace, key: start }), VALUE_PREFIX + statePathEnd(namespace)]
+      const { rows } = await rowsBetween(this.atRevision, from, to, MAX_DOCUMENTS_PER_REQUEST)
+      const values = await this.decodePage(rows)
+      const lacking = values.filter((value, i) =>
+        Object.entries(this.indexes.entriesOf(value)).some(([id, entry]) => rows[i]!.doc!.entries?.[id] !== entry),
+      )
+      await this.apply(lacking, new Map(rows.map((row) => [row.key, revisionOf(row)])))
+      return values.length === 0 ? undefined : `${values.at(-1)!.key}\0`
+    })
+  }
+
+  private async replaceLedger(fields?: Partial<LedgerDocument>, batch?: Uint8Array): Promise<void> {
+    const recorded = this.indexes.recorded(Number.parseInt(this.ledger._rev!, 10))
+    const ledger = { ...this.ledger, ...recorded, previous: undefined, ...fields, _attachments: undefined }
     const sent = batch === undefined ? ledger : new Multipart(ledger, batch)
-    this.needsRecovery = true
     const { status, body } = await this.client.request<{ rev: string }>('PUT', `${this.name}/${LEDGER_ID}`, sent, [404, 409])
     // Recovery finds out why: an earlier attempt arrived late, the server has lost data, or there is another writer.
     if (status >= 400) throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed unexpectedly`)
     this.ledger = { ...ledger, _rev: body.rev }
-  }
-
-  private async readLedger(): Promise<LedgerDocument> {
-    this.assertOpen()
-    const { body } = await this.client.request<LedgerDocument>('GET', `${this.name}/${LEDGER_ID}`, undefined, [404])
-    if (body.owner === this.ledger.owner) return body
-    throw new StateError('STATE_DB_DIVERGED', `${this.label} was deleted or replaced; restart the peer`)
+    this.updates = this.seenUpdates
   }
 
   /** Waits for a commit in flight, and finishes one that was interrupted. */
@@ -224,37 +232,26 @@ export class CouchStateDB extends RemoteStateDB {
 
   private async recover(): Promise<void> {
     if (!this.needsRecovery) return
-    let ledger!: LedgerDocument
-    await this.checkSavePoint(async () => {
-      ledger = await this.readLedger()
-      return ledger.savePoint
-    })
-    this.revisions.clear()
-    const markers = readPages<Row>((last, limit) =>
-      this.readRows(last ? `${last.key}\0` : OVERSIZED_PREFIX, OVERSIZED_END, limit),
-    )
-    for (let page = await markers.next(Infinity); page.length > 0; page = await markers.next(Infinity))
-      for (const { key } of page) this.oversized.add(key.slice(OVERSIZED_PREFIX.length))
-
+    const ledger = await this.checkedRead(() => this.readLedger().then((found) => [found.savePoint, found]))
+    this.ledger = ledger
+    this.writer.revisions.clear()
     for (const request of this.requestsOf(await this.lastBatch(ledger))) {
-      const ids = request.map(({ namespace, key }) => VALUE_PREFIX + statePath(namespace, key))
-      const stored: { checksum: number | undefined; blockNumber: number | undefined }[] = []
+      const missing: StateWrite[] = []
       const revisions = new Map<string, string>()
-      for await (const row of this.rows(ids, true)) {
-        stored.push({ checksum: row.doc?.checksum, blockNumber: row.doc?.version?.blockNumber })
-        revisions.set(row.key, revisionOf(row))
-      }
-      // If another process has begun a later batch, these documents must not be reverted.
-      if ((await this.readLedger())._rev !== ledger._rev) throw this.changedDuring('recovery')
-      const missing = request.filter(({ namespace, key, value, metadata, version }, i) => {
+      for await (const row of rowsOf(this.atRevision, request.map(idOf), true)) {
+        const write = request[revisions.size]!
+        const { namespace, key, value, metadata, version } = write
+        revisions.set(idOf(write), revisionOf(row))
         const checksum = value && valueChecksum(namespace, key, value, metadata, version)
-        return stored[i]!.checksum !== checksum || stored[i]!.blockNumber !== (value && version.blockNumber)
-      })
-      for (const { namespace, key, value } of missing)
-        if (value !== undefined) this.repeated.set((VALUE_PREFIX + statePath(namespace, key)).toWellFormed(), true)
+        if (row.doc?.checksum === checksum && row.doc?.version?.blockNumber === (value && version.blockNumber)) continue
+        missing.push(write)
+        if (value !== undefined) this.repeated.set(row.key, true)
+      }
       await this.apply(missing, revisions)
     }
-    this.ledger = { ...ledger, _attachments: undefined }
+    // An index that has changed in memory may not be recorded yet.
+    const isRecorded = Object.keys(this.indexes.recorded(0).entries!).every((id) => ledger.entries?.[id] !== undefined)
+    if (ledger._attachments !== undefined || !isRecorded) await this.replaceLedger()
     this.needsRecovery = false
   }
 
@@ -266,129 +263,94 @@ export class CouchStateDB extends RemoteStateDB {
     return decodeBatch(body).values()
   }
 
-  private changedDuring(activity: string): StateError {
-    return new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during ${activity}`)
-  }
-
-  /** Writes the documents of one element of `requestsOf`. */
-  private async apply(writes: readonly StateWrite[], revisions: Map<string, string>): Promise<void> {
-    // By ID, the fields of a document, or undefined to delete it.
-    const [marked, values, unmarked] = [1, 2, 3].map(() => new Map<string, string | undefined>())
-    for (const write of writes) {
-      const path = statePath(write.namespace, write.key)
-      const { fields, isOversized = false } = write.value === undefined ? {} : encodeDocument(write as StateEntry)
-      values!.set(VALUE_PREFIX + path, fields)
-      if (isOversized) marked!.set(OVERSIZED_PREFIX + path, '"oversized":true')
-      else if (this.oversized.has(path)) unmarked!.set(OVERSIZED_PREFIX + path, undefined)
-    }
-    // In this order, an interruption never leaves an oversized value without its marker.
-    await this.put(marked!, revisions)
-    for (const id of marked!.keys()) this.oversized.add(id.slice(OVERSIZED_PREFIX.length))
-    await this.put(values!, revisions)
-    await this.put(unmarked!, revisions)
-    for (const id of unmarked!.keys()) this.oversized.delete(id.slice(OVERSIZED_PREFIX.length))
-  }
-
-  private async put(documents: ReadonlyMap<string, string | undefined>, revisions: Map<string, string>): Promise<void> {
-    for (const id of documents.keys()) if (this.revisions.has(id)) revisions.set(id, this.revisions.get(id)!)
-    const unknown = [...documents.keys()].filter((id) => !revisions.has(id))
-    for await (const row of this.rows(unknown, false)) revisions.set(row.key, revisionOf(row))
-    const [created, changed]: [string[], string[]] = [[], []]
-    const createdRevisions = new Map<string, string>()
-    for (const [id, fields] of documents) {
-      const revision = revisions.get(id)!
-      const start = `{"_id":${JSON.stringify(id.toWellFormed())}`
-      if (!revision.startsWith(ABSENT)) changed.push(`${start},"_rev":"${revision}",${fields ?? '"_deleted":true'}}`)
-      else if (fields !== undefined) {
-        const history = revisionHistory(revision.slice(ABSENT.length), fields)
-        createdRevisions.set(id, `${history.start}-${history.ids[0]}`)
-        created.push(`${start},"_revisions":${JSON.stringify(history)},${fields}}`)
-      }
-    }
-    // Neither may still be on its way when the failure of the other starts a recovery.
-    const outcomes = await Promise.allSettled([this.bulk(changed, true), this.bulk(created, false)])
-    for (const outcome of outcomes) {
-      if (outcome.status === 'rejected') throw outcome.reason
-      for (const { id, rev } of outcome.value) this.remember(id, documents.get(id) === undefined ? ABSENT + rev : rev)
-    }
-    for (const [id, revision] of createdRevisions) this.remember(id, revision)
-  }
-
-  /** @param isNewEdit whether the server chooses the revisions. Otherwise it returns no results. */
-  private async bulk(docs: readonly string[], isNewEdit: boolean): Promise<readonly { id: string; rev: string }[]> {
-    if (docs.length === 0) return []
-    type Result = { id: string; rev: string; error?: string }
-    const results = await this.request<Result[]>('POST', '_bulk_docs', `{"new_edits":${isNewEdit},"docs":[${docs}]}`)
-    const { error } = results.find((each) => each.error !== undefined) ?? {}
-    if (error === undefined) return results
-    // After a conflict, recovery reads the revisions again.
-    const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
-    throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
-  }
-
-  private remember(id: string, revision: string): void {
-    if (id.length <= MAX_CACHED_ID_LENGTH) this.revisions.set(id, revision)
-  }
-
-  /** Returns one row for each ID. IDs are always sent in a request's body, because the length of a URL is limited. */
-  private async *rows(ids: readonly string[], withDocuments: boolean, attachments = false): AsyncGenerator<Row, undefined> {
-    let limit = MAX_DOCUMENTS_PER_REQUEST
-    for (let at = 0; at < ids.length; ) {
-      let length = 0
-      const wanted = ids.slice(at, at + limit).filter((id, i) => {
-        length += id.length
-        return i === 0 || length <= STATE_PAGE_BYTES
-      })
-      const { result: rows, isCut } = await fitting(wanted.length, async (count, maxBytes) => {
-        const keys = wanted.slice(0, count).map((id) => id.toWellFormed())
-        const body = { keys, include_docs: withDocuments, attachments }
-        const { rows } = await this.request<{ rows: Row[] }>('POST', '_all_docs', body, [], maxBytes)
-        // A failed read must never pass for an absent key.
-        if (rows.length !== count || rows.some(({ error }) => error !== undefined && error !== 'not_found'))
-          throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} did not return all requested documents`)
-        return rows
-      })
-      yield* rows
-      at += rows.length
-      limit = isCut ? rows.length : Math.min(2 * limit, MAX_DOCUMENTS_PER_REQUEST)
-    }
-  }
-
-  private async readRows(from: string, to: string, limit: number): Promise<{ rows: Row[]; isCut: boolean }> {
-    const range = { start_key: from.toWellFormed(), end_key: to.toWellFormed(), inclusive_end: false, include_docs: true }
-    const { result, isCut } = await fitting(limit, (count, maxBytes) =>
-      this.request<{ rows: Row[] }>('POST', '_all_docs', { ...range, limit: count }, [], maxBytes),
-    )
-    return { rows: result.rows, isCut: isCut && result.rows.length > 0 }
+  private apply(writes: readonly StateWrite[], revisions?: Map<string, string>): Promise<void> {
+    const encode = (write: StateWrite) => write.value && encodeDocument(write as StateEntry, this.indexes.entriesOf(write))
+    return this.writer.put(this.atRevision, new Map(writes.map((write) => [idOf(write), encode(write)])), revisions)
   }
 
   /** Decodes and verifies a document, and fetches its attachments for that. */
   private async decode(found: ValueDocument): Promise<StateEntry> {
-    const document = found._attachments === undefined ? found : (await this.rows([found._id], true, true).next()).value!.doc
+    const document = found._attachments ? (await rowsOf(this.atSavePoint, [found._id], true, true).next()).value!.doc : found
     if (!document) throw this.changedDuring('a read')
     return this.verified(decodeDocument(document), document.checksum)
   }
 
-  private async decodePage(documents: readonly ValueDocument[]): Promise<StateEntry[]> {
+  /** Decodes the first documents, up to `STATE_PAGE_BYTES`. */
+  private async decodePage(rows: readonly Row[]): Promise<StateEntry[]> {
     const entries: StateEntry[] = []
-    for (let bytes = 0; entries.length < documents.length && bytes < STATE_PAGE_BYTES; bytes += sizeOf(entries.at(-1)))
-      entries.push(await this.decode(documents[entries.length]!))
+    for (let bytes = 0; entries.length < rows.length && bytes < STATE_PAGE_BYTES; bytes += sizeOf(entries.at(-1)))
+      entries.push(await this.decode(rows[entries.length]!.doc!))
     return entries
   }
 
-  private async request<T>(
+  /** For reads, which may overlap a commit. */
+  private readonly atSavePoint: Query = (queries, maxBytes) =>
+    this.checkedRead(async () => {
+      const { ledger, results } = await this.witnessed(queries, maxBytes)
+      return [completed(ledger), results]
+    })
+
+  /** For the task that writes. If another process has begun a later batch, its documents must not be reverted. */
+  private readonly atRevision: Query = async (queries, maxBytes) => {
+    const { ledger, results } = await this.witnessed([...queries, { limit: 0, update_seq: true }], maxBytes)
+    if (ledger._rev !== this.ledger._rev) throw this.changedDuring('a write')
+    this.seenUpdates = updatesIn(results.at(-1)!.update_seq)
+    return results
+  }
+
+  private async readLedger(): Promise<LedgerDocument> {
+    const { ledger, results } = await this.witnessed([{ limit: 0, update_seq: true }])
+    if (ledger._rev === this.ledger._rev) this.seenUpdates = updatesIn(results[0]!.update_seq)
+    return ledger
+  }
+
+  private async witnessed(wanted: Parameters<Query>[0], maxBytes?: number): Promise<Results & { ledger: LedgerDocument }> {
+    const queries = [WITNESSES, ...wanted]
+    const response = await this.request<Results>('POST', '_all_docs/queries', { queries }, [], maxBytes)
+    assertAnswered(this.label, queries, response)
+    const [witnesses, ...results] = response.results
+    const ledger = ledgerIn(witnesses!.rows)
+    if (ledger === undefined || ledger.origin !== this.ledger.origin) throw this.replaced()
+    return { ledger, results }
+  }
+
+  /** A view cannot return a local document, so its number of updates stands in for the origin. */
+  private async readView(path: string, range: object, maxBytes: number): Promise<ViewRow[]> {
+    await this.recovered()
+    const witness = { ...WITNESS_RANGE, include_docs: true, update_seq: true }
+    const queries = [witness, range].map((query) => ({ ...query, reduce: false }))
+    const read = async (): Promise<[Height | undefined, ViewRow[]]> => {
+      const { updates } = this
+      const response = await this.request<Results>('POST', `${path}/queries`, { queries }, [], maxBytes)
+      assertAnswered(this.label, [{}, {}], response)
+      const [first, found] = response.results
+      const ledger = first!.rows[0]?.doc as LedgerDocument | undefined
+      if (!ledger || ledger.origin !== this.ledger.origin || updatesIn(first!.update_seq) <= updates) throw this.replaced()
+      return [completed(ledger), found!.rows as unknown as ViewRow[]]
+    }
+    return this.client.views.run(() => this.checkedRead(read))
+  }
+
+  private readonly request = async <T>(
     method: string,
     path: string,
     body?: object | string,
-    expected?: readonly number[],
+    expected: readonly number[] = [],
     maxBytes?: number,
-  ): Promise<T> {
+  ): Promise<T> => {
     this.assertOpen()
-    const reply = await this.client.request<T>(method, `${this.name}/${path}`, body, expected, maxBytes)
-    if (!this.trusted.has(reply.connection)) {
-      await this.checkSavePoint(async () => (await this.readLedger()).savePoint)
-      this.trusted.add(reply.connection)
-    }
-    return reply.body
+    const reply = await this.client.request<T>(method, `${this.name}/${path}`, body, [404, ...expected], maxBytes)
+    if (reply.status !== 404 || expected.includes(404)) return reply.body
+    // A proxy that has no server answers with 404 too.
+    if ((reply.body as { error?: string }).error === 'not_found') throw this.replaced()
+    throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} was not found by a proxy`)
+  }
+
+  private replaced(): StateError {
+    return new StateError('STATE_DB_DIVERGED', `${this.label} was deleted, emptied or replaced by a copy`)
+  }
+
+  private changedDuring(activity: string): StateError {
+    return new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during ${activity}`)
   }
 }
