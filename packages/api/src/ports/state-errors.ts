@@ -33,7 +33,7 @@ export class StateError extends errorFamily('StateError', {
   STATE_DB_DIVERGED: {
     duty: 'tell-operator',
     meaning:
-      'The database server has lost blocks of a running peer, or another process writes to its database. Stop that process and restart the peer.',
+      "The database server has lost data of a running peer, which restarts and catches up from its blocks. If another process writes to the peer's database instead (`data.isAhead`), stop that process and restart the peer.",
   },
   STATE_DB_FORMAT_UNKNOWN: {
     duty: 'tell-operator',

@@ -4,6 +4,12 @@ import { coreToken } from './tokens.ts'
 
 export const StateSupportToken = coreToken<StateSupport>('StateSupport')
 
+/** A database that `withCache` has opened. The peer checks its server every few seconds, even while no block arrives. */
+export interface WatchedStateDB extends StateDB {
+  /** Resolves with the error if a check finds that the server no longer has the peer's state. */
+  readonly unusable?: Promise<unknown>
+}
+
 /**
  * What a peer adds to whichever state database it runs, so that chaincode gets the same results from all of them. This is not a part of
  * `StateDB`, because then each plugin would have to implement it, and peers could disagree.

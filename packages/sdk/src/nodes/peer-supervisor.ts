@@ -3,6 +3,7 @@ import type { Membership } from '@heddle/api/identity'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
+import type { WatchedStateDB } from '@heddle/api/internal/ports/state-support'
 import type { Block } from '@heddle/api/ledger'
 import { Mutex } from '@heddle/api/utilities'
 import type { Container } from '@heddle/core'
@@ -41,6 +42,7 @@ import { PeerChaincodes } from './peer-chaincodes.ts'
 import type { OtherNodes } from './peer-serving.ts'
 import { HostedServicesToken, OtherNodesToken, PEER_CHANNEL_INPUTS, PEER_CHANNEL_SERVING } from './peer-serving.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
+import { StateCatchUp } from './state-catch-up.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps, OtherNodes {
@@ -61,6 +63,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   services: readonly HostedService[] = []
   private preloader: ChaincodePreloader | undefined
   private publicEndpoint: PublicEndpoint | undefined
+  private readonly catchUp: StateCatchUp
   private readonly joinMutex = new Mutex()
   /** The channels whose ledgers are being opened. */
   private readonly opening = new Map<string, Promise<void>>()
@@ -68,14 +71,20 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   constructor(deps: PeerDeps, name: string, organization: string, member: Member) {
     super(deps, name, 'peer', member)
     this.organization = organization
+    const environment = { clock: deps.scope.get(Tokens.Clock), logger: deps.scope.get(Tokens.Logger).child({ node: name }) }
+    this.catchUp = new StateCatchUp(environment, () => this.restart())
     this.chaincodes = new PeerChaincodes({
       organization,
-      clock: deps.scope.get(Tokens.Clock),
-      logger: deps.scope.get(Tokens.Logger).child({ node: name }),
+      ...environment,
       isOnChannel: (channel) => deps.channels.get(channel)?.peers.has(name) === true,
       settled: () => this.lifecycle.settled,
       loader: () => this.current && this.scope?.get(ChaincodeLoaderToken),
     })
+  }
+
+  override stop(): Promise<void> {
+    this.catchUp.cancel()
+    return super.stop()
   }
 
   channel(name: string): PeerChannel | undefined {
@@ -224,7 +233,13 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   private async serveChannel(parent: Scope, scope: Scope, channel: string): Promise<void> {
     try {
       await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS])
-      scope.get(PeerChannelToken).committer.failed.catch((error: unknown) => this.onHalt(parent, error))
+      const { committer } = scope.get(PeerChannelToken)
+      const state: WatchedStateDB = scope.get(Tokens.StateDB)
+      state.unusable?.then((error) => committer.halt(error))
+      committer.failed.catch((error: unknown) => {
+        this.onHalt(parent, error)
+        if (this.scope === parent) this.catchUp.onHalt(error)
+      })
       await scope.add(PEER_CHANNEL_SERVING)
     } catch (error) {
       if (this.scope === parent) this.channelScopes.delete(channel)

@@ -1,6 +1,7 @@
 import type { StateDB } from '@heddle/api'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { isTransient } from '@heddle/api/internal/model/errors'
+import type { WatchedStateDB } from '@heddle/api/internal/ports/state-support'
 import type { Height, StateIterator, StateSnapshot, StateWrite, VersionedValue } from '@heddle/api/state-db'
 import { StateError } from '@heddle/api/state-db'
 import type { Awaitable, Environment, Timer } from '@heddle/api/utilities'
@@ -25,7 +26,9 @@ interface ReadBatch {
  * Serves the point reads and the save point of a remote store from memory. The peer is the store's only writer, so
  * commits keep the cache current and nothing expires. Absent keys are cached too. Ranges and queries go to the store.
  */
-export class CachedStateDB implements StateDB {
+export class CachedStateDB implements WatchedStateDB {
+  private readonly failing = Promise.withResolvers<unknown>()
+  readonly unusable = this.failing.promise
   readonly capabilities: StateDB['capabilities']
   declare readonly query?: NonNullable<StateDB['query']>
   declare readonly setIndexes?: NonNullable<StateDB['setIndexes']>
@@ -209,7 +212,9 @@ export class CachedStateDB implements StateDB {
     }
     this.probe = clock.setTimer(PROBE_INTERVAL_MS, () => {
       probe().catch((error) => {
-        if (this.probe !== undefined && !isTransient(error)) logger.error({ err: error }, 'the state database is unusable')
+        if (this.probe === undefined || isTransient(error)) return
+        logger.error({ err: error }, 'the state database is unusable')
+        if (['STATE_DB_DIVERGED', 'STATE_DB_CORRUPT'].includes(error?.code)) this.failing.resolve(error)
       })
     })
   }
