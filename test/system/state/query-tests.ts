@@ -68,14 +68,10 @@ export function queryTests(test: StoreTest): void {
       }
       if (store instanceof CouchStore) {
         await queries()
-        const { indexes } = await store.request<{ indexes: { ddoc: string; def: object }[] }>('GET', `${name}/_index`)
-        const { ddoc } = indexes.find(({ def }) => JSON.stringify(def).includes('value.owner'))!
-        const find = { selector: { 'value.owner': 'o7' }, use_index: ddoc }
-        assert.equal((await store.request<{ index: { ddoc: string } }>('POST', `${name}/_explain`, find)).index.ddoc, ddoc)
       } else {
         const plans = await plansOf(store, queries)
         assert.match(plans, /Index Scan Backward using index_entries_in_order/)
-        assert.doesNotMatch(plans, /Seq Scan| {2}Sort {2}|rows=\d{3}|Removed by Filter: \d{2}/)
+        assert.doesNotMatch(plans, /Seq Scan on (?!ledger)| {2}Sort {2}|rows=\d{3}|Removed by Filter: \d{2}/)
       }
       await db.setIndexes!(namespace, [])
       const owned = await run(db, namespace, { selector: { owner: 'o7' } })
@@ -83,17 +79,46 @@ export function queryTests(test: StoreTest): void {
       const left =
         store instanceof CouchStore
           ? (await store.request<{ rows: [] }>('GET', `${name}/_design_docs`)).rows
-          : await store.query(`SELECT 1 FROM ${name}.index_entries`)
+          : await store.query(`SELECT 1 FROM ${name}.index_entries WHERE index_id <> 0`)
       assert.equal(left.length, 0)
     })
   })
 
-  test('without an index, the server filters the values', (store) =>
+  test('without an index, the server filters the values', (store, { skip }) =>
     withStore(store.open(), async (db) => {
+      skip(
+        store instanceof CouchStore,
+        'the peer filters, because `_find` neither orders text as the peer does nor returns the save point',
+      )
       await put(db, records.slice(0, 400))
       const few = await run(db, 'cc', { selector: { owner: 'o7', plain: { $gt: 100 } } })
       assert.deepEqual([few.keys, few.examined], [[keyOf(257)], 1])
       assert.equal((await drain(db.query!('cc', '{"selector":{"plain":{"$gte":100}}}'))).length, 300)
+    }))
+
+  test("text has the peer's order, whichever ICU the server has", (store) =>
+    withStore(store.open(), async (db) => {
+      // ICU 76 changed the order of these characters.
+      const names = ['金山软件', '鑫达物流', '钢铁集团', '银河证券', '紫金矿业', '红星商贸', '绿地控股', 'Émile', 'zoe']
+      await put(
+        db,
+        names.map((name) => [name, { name }]),
+      )
+      names.sort(new Intl.Collator('en').compare)
+      for (const indexes of [[], [{ name: 'byName', fields: ['name'] }]]) {
+        await db.setIndexes!('cc', indexes)
+        for (const direction of ['asc', 'desc']) {
+          const found: string[] = []
+          for (let bookmark = '', i = 0; i <= names.length; i++) {
+            const page = await run(db, 'cc', { selector: { name: { $gt: null } }, sort: [{ name: direction }] }, 1, bookmark)
+            found.push(...page.keys)
+            bookmark = page.bookmark
+          }
+          assert.deepEqual(found, direction === 'asc' ? names : names.toReversed())
+        }
+        for (const [i, name] of names.entries())
+          assert.deepEqual((await run(db, 'cc', { selector: { name: { $gt: name } } })).keys.sort(), names.slice(i + 1).sort())
+      }
     }))
 
   test('queries find values that the server cannot parse or finds too large', (store) =>

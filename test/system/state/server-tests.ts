@@ -195,7 +195,7 @@ export function serverTests(test: StoreTest): void {
       } else {
         const rows = await store.query(`SELECT namespace, key, document->'balance' AS balance FROM ${nameOf(options)}.documents`)
         assert.deepEqual(rows, [{ namespace: 'cc', key: 'alice', balance: 1357 }])
-        await store.query(`UPDATE ${nameOf(options)}.state SET value = '{"balance":9357}'`)
+        await store.query(`UPDATE ${nameOf(options)}.state SET value = '{"balance":9357}' WHERE head <> ''`)
       }
       await assert.rejects(text(db, 'alice'), { code: 'STATE_DB_CORRUPT' })
       await assert.rejects(drain(db.range('cc', '', '')), { code: 'STATE_DB_CORRUPT' })

@@ -63,6 +63,8 @@ export function slowReadTests(test: StoreTest): void {
     using proxy = await TcpProxy.to(store.server.url)
     await withStore(store.open({ ...store.options(proxy.url), connections: 3 }), async (db) => {
       await put(db, [['k', { n: 1 }]])
+      // On CouchDB, it is an index that can keep a query waiting.
+      if (!(store instanceof PostgresStore)) await db.setIndexes!('cc', [{ name: 'byN', fields: ['n'] }])
       let answered = 0
       const queries = Array.from({ length: 6 }, async () => {
         const page = await db.query!('cc', UNINDEXED).next(1)

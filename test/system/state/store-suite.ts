@@ -5,6 +5,7 @@ import { beforeAll, describe, it, type TestContext } from 'vitest'
 import { peerTests } from './peer-tests.ts'
 import { queryTests } from './query-tests.ts'
 import { RECORDED_LEDGERS, replayRecorded } from './recorded-ledgers.ts'
+import { restoreTests } from './restore-tests.ts'
 import { serverTests } from './server-tests.ts'
 import { slowReadTests } from './slow-read-tests.ts'
 import { type CouchStore, type PostgresStore, type ServerStore, withStore } from './stores.ts'
@@ -31,6 +32,7 @@ export function storeSuite(
   const test: StoreTest = (title, body) => it(`${name}: ${title}`, (context) => body(store, context))
 
   serverTests(test)
+  restoreTests(test)
   queryTests(test)
   peerTests(test)
   slowReadTests(test)

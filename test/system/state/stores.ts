@@ -82,6 +82,22 @@ export class CouchStore extends ServerStore {
     return (await response.json()) as T
   }
 
+  /** Returns the documents that replication would copy. */
+  async documents(name: string): Promise<{ _id: string }[]> {
+    const { rows } = await this.request<{ rows: { doc: { _id: string } }[] }>(
+      'GET',
+      `${name}/_all_docs?include_docs=true&attachments=true`,
+    )
+    return rows.map(({ doc }) => doc)
+  }
+
+  /** Creates a database with documents in the revisions that they have, as replication does. */
+  async load(name: string, docs: readonly object[]): Promise<void> {
+    // A peer's request can bring back the file of a database that is being deleted.
+    await this.request('PUT', name).catch(() => {})
+    await this.request('POST', `${name}/_bulk_docs`, { docs, new_edits: false })
+  }
+
   async list(prefix: string): Promise<string[]> {
     return (await this.request<string[]>('GET', '_all_dbs')).filter((name) => name.startsWith(prefix))
   }
