@@ -86,6 +86,7 @@ describe('one style', () => {
       'identity-x509/signature-pool/threaded-signature-pool.ts',
       'identity-x509/signature-pool/worker-group.ts',
       'statedb-couchdb/client.ts',
+      'statedb-couchdb/login.ts',
       'storage/state-db/remote/remote-state-db.ts',
       'transport-tcp/tcp-transport.ts',
     ])

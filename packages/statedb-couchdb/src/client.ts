@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import http from 'node:http'
+import http, { type IncomingHttpHeaders } from 'node:http'
 import https from 'node:https'
 import { STATE_PAGE_BYTES, StateError } from '@heddle/api/state-db'
 import { readAtMost } from '@heddle/api/utilities'
@@ -10,7 +10,7 @@ import { type Credentials, Login, LoginRefused } from './login.ts'
 export interface Reply<T> {
   readonly status: number
   readonly body: T
-  readonly headers: http.IncomingHttpHeaders
+  readonly headers: IncomingHttpHeaders
 }
 
 /** A document with the attachment `bytes`, which is sent as it is. In base64, it could exceed the length of a string. */

@@ -39,6 +39,7 @@ const designPrefix = (namespace: string): string => `${namespace.replace(/[^\w-]
 /** It depends only on the entries, so an unchanged index is never built again. */
 const idOf = (namespace: string, { id }: OrderedIndex): string => `i${digest(namespace)}${id}`
 const viewPath = (namespace: string, id: string): string => `_design/${designPrefix(namespace)}${id}/_view/${VIEW}`
+export const isIndexDocument = (id: string): boolean => /^_design\/[\w-]*-[0-9a-f]{12}-i?[0-9a-f]{12,}$/.test(id)
 const hex = (bytes: Uint8Array): string => asBuffer(bytes).toString('hex')
 
 /**

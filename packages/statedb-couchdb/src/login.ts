@@ -29,7 +29,11 @@ export class Login {
     this.#postSession = postSession
   }
 
-  /** Sends a request with credentials, and repeats it after a new login if they are refused. @throws LoginRefused */
+  /**
+   * Sends a request with credentials, and repeats it after a new login if they are refused.
+   *
+   * @throws LoginRefused
+   */
   async send<R extends { status: number; headers: IncomingHttpHeaders }>(request: (sent: Credentials) => Promise<R>): Promise<R> {
     if (this.#server.username === '') return request({})
     for (let attempt = 1; ; attempt++) {

@@ -5,6 +5,7 @@ import { assertAnswered, ledgerIn, type Results, WITNESSES } from './checked-rea
 import type { CouchClient } from './client.ts'
 import { LEDGER_ID, type LedgerDocument, ORIGIN_ID, OVERSIZED_END, OVERSIZED_PREFIX, VALUE_PREFIX } from './documents.ts'
 import { MAX_PURGED_IDS } from './erasure.ts'
+import { isIndexDocument } from './indexes.ts'
 import { CouchStateDB } from './state-db.ts'
 
 const FORMAT = 2
@@ -81,7 +82,8 @@ export class CouchProvider implements StateDBProvider {
     const ledger = (witnesses[0]!.doc ?? undefined) as LedgerDocument | undefined
     // These are a peer's documents, but without a save point no peer can use them.
     const isValue = first.key.startsWith(VALUE_PREFIX) && first.doc?.checksum !== undefined
-    if (ledger === undefined && (isValue || witnesses[1]!.doc)) return { name, ledger, isCopy: true }
+    if (ledger === undefined && (isValue || isIndexDocument(first.key) || witnesses[1]!.doc))
+      return { name, ledger, isCopy: true }
     this.owner.check(this.label(name), channel, ledger?.owner)
     const { format } = ledger!
     if (format !== 1 && format !== FORMAT)

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
 /**
- * Starts a reverse proxy that, like HAProxy in HTTP mode, decides anew for each request on a connection.
+ * Starts a reverse proxy that, like HAProxy in HTTP mode, decides again for each request on a connection.
  *
  * @param route returns the path to request from the server, or a status to answer with
  */

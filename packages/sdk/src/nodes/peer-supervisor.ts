@@ -235,7 +235,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS])
       const { committer } = scope.get(PeerChannelToken)
       const state: WatchedStateDB = scope.get(Tokens.StateDB)
-      state.unusable?.then((error) => committer.halt(error))
+      void state.unusable?.then((error) => committer.halt(error))
       committer.failed.catch((error: unknown) => {
         this.onHalt(parent, error)
         if (this.scope === parent) this.catchUp.onHalt(error)
