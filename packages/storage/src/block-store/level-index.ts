@@ -1,6 +1,7 @@
 import { BlockStoreError, type TransactionLocation } from '@heddle/api/block-store'
 import { NO_VALUE } from '../level/level-batch.ts'
-import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
+import { LevelFailure, levelFailure } from '../level/level-failure.ts'
+import { BLOCKS_PER_BATCH, LevelStore, RECORDS_PER_BATCH } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { hashKey, MemoryBlockIndex } from './memory-index.ts'
 import type { BlockLocation } from './segment.ts'
@@ -53,8 +54,9 @@ export class LevelBlockIndex implements BlockIndex {
 
   /** Opens or creates the index. Returns undefined if the folder's contents are unusable and must be rebuilt. */
   static async open(path: string): Promise<LevelBlockIndex | undefined> {
+    let store: LevelStore | undefined
     try {
-      const store = await LevelStore.open(path, {
+      store = await LevelStore.open(path, {
         contents: 'a block index',
         format: FORMAT,
         cacheBytes: 4 << 20,
@@ -62,6 +64,7 @@ export class LevelBlockIndex implements BlockIndex {
       })
       return new LevelBlockIndex(store, Number(store.getText('c') ?? 0))
     } catch (error) {
+      await store?.close()
       const failure = levelFailure(error)
       if (failure.kind === 'locked' || failure.kind === 'failed' || failure.kind === 'foreign') throw failure
       return undefined
@@ -98,13 +101,17 @@ export class LevelBlockIndex implements BlockIndex {
   async relocate(locations: Parameters<BlockIndex['relocate']>[0]): Promise<void> {
     await this.flush()
     while (this.running !== undefined) await this.running
-    const batch = this.level.batch()
-    for (const [number, location] of locations) batch.put(`n${number}`, encodeLocation(location))
-    this.running = this.level.write(batch).finally(() => {
-      this.running = undefined
-    })
-    await this.running
-    await this.level.flush()
+    try {
+      const batch = this.level.batch()
+      for (const [number, location] of locations) batch.put(`n${number}`, encodeLocation(location))
+      this.running = this.level.write(batch).finally(() => {
+        this.running = undefined
+      })
+      await this.running
+      await this.level.flush()
+    } catch (error) {
+      throw indexError(error)
+    }
   }
 
   numberOf(hash: Uint8Array): number | undefined {
@@ -135,7 +142,11 @@ export class LevelBlockIndex implements BlockIndex {
 
   async *ids(height: number): AsyncIterable<readonly string[]> {
     await this.flush()
-    yield* storedIds(this.level, height)
+    try {
+      yield* storedIds(this.level, height)
+    } catch (error) {
+      throw indexError(error)
+    }
   }
 
   get prunedBelow(): number {
@@ -145,17 +156,21 @@ export class LevelBlockIndex implements BlockIndex {
   async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {
     await this.flush()
     const level = this.level
-    for await (const ids of txIds) {
-      // The stored filter lacks these IDs.
-      const batch = level.batch().del('fc')
-      for (const txId of ids) {
-        this.filter.add(txId)
-        batch.put(`t${txId}`, NO_VALUE)
+    try {
+      for await (const ids of txIds) {
+        // The stored filter lacks these IDs.
+        const batch = level.batch().del('fc')
+        for (const txId of ids) {
+          this.filter.add(txId)
+          batch.put(`t${txId}`, NO_VALUE)
+        }
+        await level.write(batch)
       }
-      await level.write(batch)
+      const height = Math.max(first, Number(this.read('c') ?? 0))
+      await level.write(level.batch().put('s', `${first}`).put('c', `${height}`))
+    } catch (error) {
+      throw error instanceof LevelFailure ? indexError(error) : error
     }
-    const height = Math.max(first, Number(level.getText('c') ?? 0))
-    await level.write(level.batch().put('s', `${first}`).put('c', `${height}`))
   }
 
   async close(): Promise<void> {

@@ -1,7 +1,7 @@
 import { BlockStoreError } from '@heddle/api/block-store'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { type Disk, DiskError } from '@heddle/api/utilities'
-import type { LevelFailure } from '../level/level-store.ts'
+import type { LevelFailure } from '../level/level-failure.ts'
 import type { BlockIndex } from './block-index.ts'
 import type { LevelBlockIndex } from './level-index.ts'
 import { MemoryBlockIndex } from './memory-index.ts'

@@ -3,8 +3,6 @@ import { type FilterLayer, layerLength, TransactionFilter } from './transaction-
 
 /** Layers are stored in records of this size, so that batches stay small. */
 const RECORD_BYTES = 1 << 20
-/** The number of IDs per read. */
-const PAGE_SIZE = 1_000
 
 /*
  * The filter's keys in the index database:
@@ -43,13 +41,7 @@ export async function storeFilter(level: LevelStore, filter: TransactionFilter, 
 
 /** Yields the IDs below a block that the index holds at the first read, in byte order. */
 export async function* storedIds(level: LevelStore, height = Number.POSITIVE_INFINITY): AsyncIterable<string[]> {
-  const options = { gte: 't', lt: 'u', fillCache: false, valueEncoding: 'utf8', highWaterMarkBytes: 1 << 20 }
-  const keys = level.db.iterator<string, string>(options)
-  try {
-    for (let page = await keys.nextv(PAGE_SIZE); page.length > 0; page = await keys.nextv(PAGE_SIZE))
-      // The ID of a pruned block has no location.
-      yield page.flatMap(([key, location]) => (Number.parseInt(location, 10) >= height ? [] : key.slice(1)))
-  } finally {
-    await keys.close()
-  }
+  // The ID of a pruned block has no location.
+  for await (const page of level.scan({ gte: 't', lt: 'u', fillCache: false }).pages())
+    yield page.flatMap(([key, location]) => (Number.parseInt(location.toString(), 10) >= height ? [] : key.slice(1)))
 }

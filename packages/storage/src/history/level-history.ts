@@ -1,10 +1,10 @@
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { HistoryKey, HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 import type { Height } from '@heddle/api/state-db'
-import { rewriteRange } from '../level/erase-ranges.ts'
 import { nameEnd, nameKey, numberKey, parseNumberKey, splitName } from '../level/keys.ts'
 import { type LevelBatch, NO_VALUE } from '../level/level-batch.ts'
-import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
+import { levelFailure } from '../level/level-failure.ts'
+import { BLOCKS_PER_BATCH, LevelStore, RECORDS_PER_BATCH } from '../level/level-store.ts'
 import { HistoryError } from './errors.ts'
 
 const FORMAT = '1'
@@ -41,17 +41,17 @@ export class LevelHistory implements HistoryStore {
 
   /** Opens or creates the history in a folder. Throws HistoryError; after HISTORY_CORRUPT it can be rebuilt from the blocks. */
   static async open(path: string): Promise<LevelHistory> {
+    let store: LevelStore | undefined
     try {
-      return new LevelHistory(
-        await LevelStore.open(path, {
-          contents: 'a history of keys',
-          format: FORMAT,
-          cacheBytes: 4 << 20,
-          writeBufferBytes: 2 << 20,
-        }),
-        path,
-      )
+      store = await LevelStore.open(path, {
+        contents: 'a history of keys',
+        format: FORMAT,
+        cacheBytes: 4 << 20,
+        writeBufferBytes: 2 << 20,
+      })
+      return new LevelHistory(store, path)
     } catch (error) {
+      await store?.close()
       throw historyError(error, path)
     }
   }
@@ -91,12 +91,12 @@ export class LevelHistory implements HistoryStore {
   /** It reads `count` entries, of however many keys, so that a key with many writes costs no more than a page. */
   async keys(namespace: string, start: string, end: string, count: number): Promise<readonly HistoryKey[]> {
     const prefix = `h${nameKey(namespace)}`
-    const range = { gt: prefix + nameKey(start), lt: end === '' ? `h${nameEnd(namespace)}` : prefix + nameKey(end), limit: count }
+    const range = { gte: prefix + nameKey(start), lt: end === '' ? `h${nameEnd(namespace)}` : prefix + nameKey(end) }
     const lastBlocks = new Map<string, number>()
     let last: string | undefined
     try {
       await this.write()
-      const entries = await this.store.db.keys(range).all()
+      const entries = await this.store.scan(range).keys(count)
       for (const { name, rest } of entries.map((entry) => splitName(entry.slice(prefix.length))))
         lastBlocks.set(name, parseNumberKey(rest, 0).value)
       if (entries.length === count) last = [...lastBlocks.keys()].at(-1)
@@ -115,7 +115,7 @@ export class LevelHistory implements HistoryStore {
       await this.write()
       for (let i = 0; i < writes.length; i += PAGE_KEYS) {
         const keys = writes.slice(i, i + PAGE_KEYS).map((write) => entryKey(blockNumber, write))
-        if ((await this.store.db.getMany(keys, { fillCache: false })).some((value) => value === undefined)) return false
+        if ((await this.store.getMany(keys, { fillCache: false })).some((value) => value === undefined)) return false
       }
       return true
     } catch (error) {
@@ -126,11 +126,12 @@ export class LevelHistory implements HistoryStore {
   private async positions(namespace: string, key: string, limit: number, reverse: boolean, from?: Height): Promise<Height[]> {
     const prefix = `h${nameKey(namespace)}${nameKey(key)}`
     // Number keys start with a letter or digit, so all of them sort before a tilde.
-    const range = { gt: prefix, lt: `${prefix}~`, reverse, limit }
-    if (from !== undefined) range[reverse ? 'lt' : 'gt'] = prefix + numberKey(from.blockNumber) + numberKey(from.txNumber)
+    const range = { gte: prefix, lt: `${prefix}~`, reverse }
+    const at = from && prefix + numberKey(from.blockNumber) + numberKey(from.txNumber)
+    if (at !== undefined) Object.assign(range, reverse ? { lt: at } : { gte: `${at}\0` })
     try {
       await this.write()
-      const keys = await this.store.db.keys(range).all()
+      const keys = await this.store.scan(range).keys(limit)
       return keys.map((stored) => {
         const block = parseNumberKey(stored, prefix.length)
         return { blockNumber: block.value, txNumber: parseNumberKey(stored, block.end).value }
@@ -149,7 +150,7 @@ export class LevelHistory implements HistoryStore {
       let compacted = Buffer.from('h')
       for (let gt = 'h', pages = 1; gt !== 'i'; pages++) {
         if (signal.aborted) return
-        const keys = await store.db.keys({ gt, lt: 'i', limit: PAGE_KEYS, fillCache: false }).all()
+        const keys = await store.scan({ gte: `${gt}\0`, lt: 'i', fillCache: false }).keys(PAGE_KEYS)
         gt = keys.at(-1) ?? 'i'
         for (const key of keys.filter((each) => parseNumberKey(each, each.lastIndexOf('\0') + 1).value < first)) {
           this.batch ??= store.batch()
@@ -158,7 +159,7 @@ export class LevelHistory implements HistoryStore {
         await this.write()
         if (gt !== 'i' && pages % PAGES_PER_COMPACTION !== 0) continue
         const end = Buffer.from(`${gt}~`)
-        await store.compacting(() => rewriteRange(store, compacted, end))
+        await store.compact(compacted, end)
         compacted = end
       }
       await store.flush()

@@ -1,4 +1,5 @@
 import type { ClassicLevel } from 'classic-level'
+import { borrowWitnessKey, type LevelKey, witnessOf } from './witness.ts'
 
 /** The layer of a classic-level batch below its checks and encodings. Strings are written as UTF-8, and bytes unchanged. */
 interface NativeBatch {
@@ -9,20 +10,23 @@ interface NativeBatch {
 }
 
 /** The value of an entry whose key says everything. Readers must also accept an empty one, which release 0.4 wrote. */
-export const NO_VALUE = '-'
+export const NO_VALUE = Buffer.from('-')
 
 /** A native batch never shrinks, so one that exceeded this size is not reused. */
 const MAX_REUSED_BYTES = 1 << 20
+/** About what an entry and its witness take in the write buffer, besides their keys and the value. */
+const OVERHEAD_BYTES = 64
 
 /**
- * A reusable LevelDB write batch.
+ * A reusable LevelDB write batch, which changes each entry together with its witness.
  *
  * classic-level frees a batch's native memory only when its JavaScript wrapper is garbage collected. The wrapper is
  * tiny and collected late, so with a new batch per block, hundreds of megabytes of written batches would accumulate.
  */
 export class LevelBatch {
-  private readonly native: NativeBatch
-  private bytes = 0
+  /** For the store's own entries, which have no witness. It does not check that the database is open. */
+  readonly native: NativeBatch
+  bytes = 0
 
   constructor(db: ClassicLevel<string, Buffer>) {
     const batch = db.batch()
@@ -32,22 +36,26 @@ export class LevelBatch {
   }
 
   /** @param value must not be empty, because classic-level 3 never frees its copy of an empty one: 32 bytes for each write */
-  put(key: string | Uint8Array, value: string | Uint8Array): this {
+  put(key: LevelKey, value: string | Uint8Array): this {
     if (value.length === 0) throw new RangeError('an empty value would leak native memory')
-    this.native._put(key, value)
-    this.bytes += key.length + value.length
+    const bytes = typeof value === 'string' ? Buffer.from(value) : value
+    this.native._put(key, bytes)
+    this.bytes += key.length + bytes.length
+    return this.witness(key, bytes)
+  }
+
+  /** Writes only the witness of an entry. */
+  witness(key: LevelKey, value: Uint8Array): this {
+    this.native._put(borrowWitnessKey(key), witnessOf(value))
+    this.bytes += key.length + OVERHEAD_BYTES
     return this
   }
 
-  del(key: string | Uint8Array): this {
+  del(key: LevelKey): this {
     this.native._del(key)
-    this.bytes += key.length
+    this.native._del(borrowWitnessKey(key))
+    this.bytes += 2 * key.length + OVERHEAD_BYTES
     return this
-  }
-
-  /** Writes the batch. The database must be open; the native layer does not check that. */
-  write(): Promise<void> {
-    return this.native._write({})
   }
 
   /** Empties the batch. Returns false if it is too large to reuse. */

@@ -13,7 +13,8 @@ import { LevelStateDB } from '../state-db/level/level-state-db.ts'
 import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue } from '../state-db/level/value-codec.ts'
 import { nameEnd, nameKey, numberKey, parseNumberKey, splitName } from './keys.ts'
 import { LevelStore } from './level-store.ts'
-import { corruptTables } from './table-check.ts'
+import { checkFolder } from './table-check.ts'
+import { witnessKey } from './witness.ts'
 
 let folder: string
 beforeEach(async () => {
@@ -32,10 +33,12 @@ it('refuses an empty value, which the native layer would leak', async () => {
 
 it('does not keep the batches that are too large to reuse', async () => {
   const store = await LevelStore.open(folder, { format: '1', contents: 'test', cacheBytes: 1 << 20, writeBufferBytes: 1 << 20 })
-  const create = store.db.batch.bind(store.db)
   const batches: WeakRef<object>[] = []
-  store.db.batch = (() => batches[batches.push(new WeakRef(create())) - 1]!.deref()) as typeof create
-  for (let i = 0; i < 4; i++) await store.write(store.batch().put('key', Buffer.alloc(2 << 20)))
+  for (let i = 0; i < 4; i++) {
+    const batch = store.batch().put('key', Buffer.alloc(2 << 20))
+    batches.push(new WeakRef(batch.native))
+    await store.write(batch)
+  }
   await new Promise(setImmediate)
   garbageCollector()!()
   expect(batches.slice(0, 3).map((each) => each.deref() === undefined)).toEqual([true, true, true])
@@ -150,9 +153,9 @@ describe('level state', () => {
     const killed = `${folder}-killed`
     await cp(folder, killed, { recursive: true })
     await next.close()
-    // When LevelDB skips a hole in its log, later batches are present but this one is not.
+    // When LevelDB skips a hole in its log, the mark that the lost batch would have deleted remains.
     const level = new ClassicLevel(killed)
-    await level.del('\0m3')
+    await level.put(`\0n${numberKey(3)}`, '3')
     await level.close()
     for (let time = 0; time < 3; time++) await assert.rejects(new LevelStateDB(killed).open(), { code: 'STATE_DB_CORRUPT' })
     await rm(killed, { recursive: true })
@@ -232,20 +235,21 @@ describe('level state', () => {
     const written = new Date(1_700_000_000_000)
     await utimes(table, written, written)
     const now = Date.now()
-    assert.deepEqual(await corruptTables(folder, now), [])
+    assert.deepEqual(await checkFolder(folder, now), [])
     // Bit rot does not change a file's modification time.
     const bytes = await readFile(table)
     bytes[20]! ^= 1
     await writeFile(table, bytes)
     await utimes(table, written, written)
-    assert.deepEqual(await corruptTables(folder, now + 1), [])
-    assert.deepEqual(await corruptTables(folder, now + 24 * 60 * 60 * 1000), [Number.parseInt(name, 10)])
+    assert.deepEqual(await checkFolder(folder, now + 1), [])
+    await assert.rejects(checkFolder(folder, now + 24 * 60 * 60 * 1000), { kind: 'corrupt' })
   })
 
   it('is rejected when its format is unknown', async () => {
     await stored()
     const level = new ClassicLevel(folder)
     await level.put('\0f', '99')
+    await level.del(witnessKey('\0f'), { keyEncoding: 'buffer' })
     await level.close()
     await assert.rejects(new LevelStateDB(folder).open(), { code: 'STATE_DB_FORMAT_UNKNOWN' })
   })

@@ -1,6 +1,8 @@
 import { readdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { ClassicLevel } from 'classic-level'
 import { crc32c } from './crc32c.ts'
+import { LevelFailure } from './level-failure.ts'
 
 /*
  * A LevelDB table (doc/table_format.md in its repository):  block  block  ...  footer (48 bytes)
@@ -30,21 +32,52 @@ interface Handle {
   readonly length: number
 }
 
+/** Returns some bytes of a table, or fewer at its end. */
+type ReadTable = (offset: number, length: number) => Buffer
+
+export interface UsedTable {
+  readonly number: number
+  readonly size: number
+  readonly level: number
+  readonly hasOnlyWitnesses: boolean
+}
+
+/** Returns the tables that belong to a store, by level and then by key. A crash may leave an unfinished one that does not. */
+export function usedTables(db: ClassicLevel<string, Buffer>): UsedTable[] {
+  // The property has a heading for each level, and then a line for each table: number, size, and the escaped first and last keys.
+  const levels = db
+    .getProperty('leveldb.sstables')
+    .split(/^--- level \d+ ---$/m)
+    .slice(1)
+  return levels.flatMap((text, level) =>
+    Array.from(text.matchAll(/^ (\d+):(\d+)\['(\\xff)?/gm), ([, number, size, prefix]) => ({
+      number: Number(number),
+      size: Number(size),
+      level,
+      hasOnlyWitnesses: prefix !== undefined,
+    })),
+  )
+}
+
+export function tablePath(folder: string, table: number): string {
+  return join(folder, `${String(table).padStart(6, '0')}.ldb`)
+}
+
+export function corruptTable(table: number): LevelFailure {
+  return new LevelFailure('corrupt', `table ${table} does not match its checksums`)
+}
+
 /**
- * Returns the numbers of the corrupt tables in a folder. LevelDB verifies checksums only on request, and the binding
- * cannot request it, so a value with a flipped bit would be returned as is and later rewritten with a valid checksum.
- *
- * The result includes tables that a crash left unfinished, which LevelDB removes or overwrites when it opens. Tables
- * that were intact within the last day are checked only if they were modified.
+ * Verifies the tables in the folder of a closed store, and throws if one is damaged. Tables that were intact within the last day are
+ * checked only if they were modified.
  *
  * @param now the system time in milliseconds since the epoch
- * @param recheckedBytes the total size of tables that are checked regardless of earlier results
+ * @returns the numbers of the tables without a footer. They are truncated, or a crash left them unfinished.
  */
-export async function corruptTables(folder: string, now: number, recheckedBytes = 0): Promise<number[]> {
+export async function checkFolder(folder: string, now: number): Promise<number[]> {
   const { since, tables } = await earlierResults(folder, now)
-  const corrupt: number[] = []
+  const unfinished: number[] = []
   const intact: string[] = []
-  let budget = recheckedBytes
   for (const name of await readdir(folder).catch(() => [])) {
     const digits = /^(\d+)\.(?:ldb|sst)$/.exec(name)?.[1]
     if (digits === undefined) continue
@@ -52,9 +85,10 @@ export async function corruptTables(folder: string, now: number, recheckedBytes 
       const path = join(folder, name)
       const { size, mtimeMs } = await stat(path)
       const line = `${name} ${size} ${mtimeMs}`
-      budget -= size
-      if ((budget < 0 && tables.has(line)) || isIntact(await readFile(path))) intact.push(line)
-      else corrupt.push(Number(digits))
+      const bytes = tables.has(line) ? undefined : await readFile(path)
+      if (bytes === undefined || isIntact(bytes)) intact.push(line)
+      else if (bytes.subarray(-MAGIC.length).equals(MAGIC)) throw corruptTable(Number(digits))
+      else unfinished.push(Number(digits))
     } catch (error) {
       // If another process has the store open, tables may disappear. Opening the store reports that.
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
@@ -63,7 +97,7 @@ export async function corruptTables(folder: string, now: number, recheckedBytes 
   // If this fails, the next start checks the tables again.
   if (intact.some((line) => !tables.has(line)))
     await writeFile(join(folder, CHECK_RESULTS_FILE), [since, ...intact].join('\n')).catch(() => {})
-  return corrupt
+  return unfinished
 }
 
 /** Hides the earlier results while a store is open. LevelDB may abort the process at a damaged table, and the next start must then find that. */
@@ -72,15 +106,14 @@ export async function hideResults(folder: string, isHidden: boolean): Promise<vo
   await (isHidden ? rename(shown, hidden) : rename(hidden, shown)).catch(() => {})
 }
 
-/** Returns the first of some tables that does not match its checksums. One that a compaction has deleted is skipped. */
-export async function firstCorruptTable(folder: string, tables: readonly number[]): Promise<number | undefined> {
-  for (const table of tables) {
-    const bytes = await readFile(join(folder, `${String(table).padStart(6, '0')}.ldb`)).catch((error: NodeJS.ErrnoException) =>
+/** Throws if one of some tables is damaged or missing. One that a compaction has deleted is skipped. */
+export async function checkTables(db: ClassicLevel<string, Buffer>, tables: readonly UsedTable[]): Promise<void> {
+  for (const { number } of tables) {
+    const bytes = await readFile(tablePath(db.location, number)).catch((error: NodeJS.ErrnoException) =>
       error.code === 'ENOENT' ? undefined : Promise.reject(error),
     )
-    if (bytes !== undefined && !isIntact(bytes)) return table
+    if (bytes === undefined ? usedTables(db).some((used) => used.number === number) : !isIntact(bytes)) throw corruptTable(number)
   }
-  return undefined
 }
 
 /** Returns the tables that earlier starts found intact, unless that result has expired. */
@@ -93,33 +126,36 @@ async function earlierResults(folder: string, now: number): Promise<{ since: num
 
 /** Returns whether every block of a table matches its checksum. */
 function isIntact(table: Buffer): boolean {
-  const footer = table.length - FOOTER_BYTES
-  if (footer < 0 || MAGIC.compare(table, table.length - MAGIC.length) !== 0) return false
+  return verifiedTail(table.length, (offset, length) => table.subarray(offset, offset + length), true) !== undefined
+}
+
+/** Verifies what follows the data blocks of a table, and returns its offset. Returns undefined if the table is damaged. */
+export function verifiedTail(size: number, read: ReadTable, withData = false): number | undefined {
+  const checked = ({ offset, length }: Handle): Buffer => {
+    if (offset + length + 5 > size) throw new RangeError('block extends past the end of the table')
+    const block = read(offset, length + 5)
+    const crc = crc32c(block, 0, length + 1)
+    const masked = (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
+    if (block.readUInt32LE(length + 1) !== masked) throw new RangeError('checksum mismatch')
+    return block
+  }
+  const handlesAt = (handle: Handle): Handle[] => {
+    const block = checked(handle)
+    const content = block.subarray(0, handle.length)
+    return handlesIn(block[handle.length] === 0 ? content : decompress(content))
+  }
+  const footer = size < FOOTER_BYTES ? undefined : read(size - FOOTER_BYTES, FOOTER_BYTES)
+  if (footer === undefined || !footer.subarray(-MAGIC.length).equals(MAGIC)) return undefined
   try {
-    const cursor = new Cursor(table, footer)
-    const filters = blockAt(table, cursor.handle())
-    const index = blockAt(table, cursor.handle())
-    for (const handle of [...handlesIn(filters), ...handlesIn(index)]) check(table, handle)
-    return true
+    const cursor = new Cursor(footer, 0)
+    const [metaindex, index] = [cursor.handle(), cursor.handle()]
+    const filters = handlesAt(metaindex)
+    for (const handle of [...filters, ...(withData ? handlesAt(index) : [index])]) checked(handle)
+    return (filters[0] ?? metaindex).offset
   } catch (error) {
-    if (error instanceof RangeError) return false
+    if (error instanceof RangeError) return undefined
     throw error
   }
-}
-
-function check(table: Buffer, { offset, length }: Handle): void {
-  const end = offset + length + 1
-  if (end + 4 > table.length) throw new RangeError('block extends past the end of the table')
-  const crc = crc32c(table, offset, end)
-  const masked = (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
-  if (table.readUInt32LE(end) !== masked) throw new RangeError('checksum mismatch')
-}
-
-function blockAt(table: Buffer, handle: Handle): Buffer {
-  check(table, handle)
-  const end = handle.offset + handle.length
-  const content = table.subarray(handle.offset, end)
-  return table[end] === 0 ? content : decompress(content)
 }
 
 function handlesIn(block: Buffer): Handle[] {

@@ -63,13 +63,16 @@ describe('a LevelDB state with a changed byte', () => {
     await db.close()
   })
 
-  it('does not open if a key changed, although its tables were checked a moment ago', async () => {
+  it('does not report a value as absent if its key changed, and does not open again', async () => {
     const table = join(folder, (await readdir(folder)).find((name) => name.endsWith('.ldb'))!)
     await utimes(table, 1_700_000_000, 1_700_000_000)
     const db = new LevelStateDB(folder)
     await db.open()
     await db.close()
     await rot('account', 'accounu')
+    await db.open()
+    expect(() => db.get('cc', 'account')).toThrow(expect.objectContaining(CORRUPT))
+    await db.close()
     await expect(db.open()).rejects.toMatchObject(CORRUPT)
   })
 })

@@ -1,5 +1,5 @@
 import { StateError } from '@heddle/api/state-db'
-import { levelFailure } from '../../level/level-store.ts'
+import { levelFailure } from '../../level/level-failure.ts'
 
 /** Converts an error of the LevelDB in a folder. */
 export function levelStateError(folder: string, error: unknown): StateError {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { witnessKey } from '../../level/witness.ts'
 import { LevelStateDB } from './level-state-db.ts'
 
 const BY_SERIAL = { name: 'bySerial', fields: ['serial'] }
@@ -70,7 +71,7 @@ describe('indexes of a LevelDB state', () => {
     expect((await page({ selector: { serial: { $lt: 0 } } })).keys.toSorted()).toEqual(['built', 'changed'])
     const notes = (await rows()).filter((key) => /[0-9a-f]{16}\xff/.test(key.toString('latin1')))
     expect(notes).toHaveLength(6)
-    if (!hasNotes) await raw((level) => level.batch(notes.map((key) => ({ type: 'del', key }))))
+    if (!hasNotes) await raw((level) => level.batch([...notes, ...notes.map(witnessKey)].map((key) => ({ type: 'del', key }))))
     using parse = vi.spyOn(JSON, 'parse')
     await commit(['built', 'changed', 'unlisted'].map((key) => [key, undefined]))
     expect(parse.mock.calls.filter(([text]) => text.includes('"rest"'))).toHaveLength(hasNotes ? 0 : 3)

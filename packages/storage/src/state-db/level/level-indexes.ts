@@ -7,7 +7,8 @@ import type { Snapshot } from 'classic-level'
 import type { ErasureTargets } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
-import { LevelFailure, type LevelStore } from '../../level/level-store.ts'
+import { LevelFailure } from '../../level/level-failure.ts'
+import type { LevelStore } from '../../level/level-store.ts'
 import { documentOf } from '../rich-query/document.ts'
 import type { IndexScan } from '../rich-query/find-in-indexes.ts'
 import type { IndexRange } from '../rich-query/index-plan.ts'
@@ -31,7 +32,6 @@ interface IndexRecord {
 
 /** The number of values that are indexed, or of rows that are deleted, while a commit may have to wait. */
 const SLICE_ENTRIES = 512
-const SLICE = { limit: SLICE_ENTRIES, highWaterMarkBytes: 1 << 20 }
 const CATALOG_VERSION = { blockNumber: 0, txNumber: 0 }
 const ROW_VALUE_BYTES = 6
 /** Greater than the first byte of any entry. */
@@ -68,7 +68,7 @@ export class LevelIndexes {
   }
 
   async open(): Promise<void> {
-    for (const key of await this.store.db.keys({ gte: 'x', lt: 'y' }).all()) {
+    for (const key of await this.store.scan({ gte: 'x', lt: 'y' }).keys()) {
       const { name } = splitName(key.slice(1))
       const records = this.catalog(name)
       // Commits cannot maintain an index that was built with another collation.
@@ -126,8 +126,7 @@ export class LevelIndexes {
       if (range.descending && last.compare(lt) < 0) lt = last
       if (!range.descending && last.compare(gte) >= 0) gte = Buffer.concat([last, Buffer.of(0)])
     }
-    const options = { gte, lt, reverse: range.descending, snapshot, keyEncoding: 'buffer', highWaterMarkBytes: 256 << 10 }
-    const rows = this.store.db.iterator<Buffer, Buffer>(options)
+    const rows = this.store.scan({ gte, lt, reverse: range.descending, snapshot })
     const keyOf = ([row, value]: [Buffer, Buffer]): { key: string } => {
       if (value.length !== ROW_VALUE_BYTES || !value.equals(rowValue(row, value.readUInt16LE())))
         throw new LevelFailure('corrupt', `an index of ${namespace} does not match its checksums`)
@@ -136,9 +135,9 @@ export class LevelIndexes {
     return {
       next: (count) =>
         rows
-          .nextv(count)
+          .next(count)
           .then((page) => page.map(keyOf))
-          .catch((error: unknown) => Promise.reject(levelStateError(this.store.db.location, error))),
+          .catch((error: unknown) => Promise.reject(levelStateError(this.store.path, this.store.fail(error)))),
       close: () => rows.close(),
     }
   }
@@ -173,7 +172,7 @@ export class LevelIndexes {
           for (const { key, value } of page)
             for (const [i, entry] of entriesOf(indexes, key, value).entries()) {
               const row = entry && rowKey(prefixOf(namespace, indexes[i]!.id), entry, key)
-              if (row && this.store.db.getSync<Buffer, Buffer>(row, { keyEncoding: 'buffer' }) === undefined)
+              if (row && this.store.get(row) === undefined)
                 throw new LevelFailure('corrupt', `an index of ${namespace} lacks a row`)
             }
           cursor = page.at(-1)?.key
@@ -208,7 +207,7 @@ export class LevelIndexes {
     let parsed: (Uint8Array | undefined)[] | undefined
     return indexes.map((index, i) => {
       const at = rowKey(prefixOf(namespace, index.id), AFTER_ENTRIES, key)
-      const note = this.store.db.getSync<Buffer, Buffer>(at, { keyEncoding: 'buffer' })
+      const note = this.store.get(at)
       batch.del(at)
       const entry = note?.subarray(HASH_BYTES)
       if (entry && note!.subarray(0, HASH_BYTES).equals(sha256(hash, entry))) return entry.length > 0 ? entry : undefined
@@ -246,8 +245,8 @@ export class LevelIndexes {
   private async valuesAfter(namespace: string, cursor: string | undefined): Promise<{ key: string; value: Uint8Array }[]> {
     const prefix = `s${nameKey(namespace)}`
     const start = cursor === undefined ? prefix : `${prefix}${cursor}\0`
-    const values = this.store.db.iterator({ gte: start, lt: `s${nameEnd(namespace)}`, ...SLICE })
-    const page = await values.nextv(SLICE_ENTRIES).finally(() => values.close())
+    const values = this.store.scan({ gte: start, lt: `s${nameEnd(namespace)}`, pageBytes: 1 << 20 })
+    const page = await values.next(SLICE_ENTRIES).finally(() => values.close())
     return page.map(([stored, bytes]) => {
       const key = stored.slice(prefix.length)
       return { key, value: decodeValue(namespace, key, bytes).value }
@@ -255,11 +254,12 @@ export class LevelIndexes {
   }
 
   private async deleteRows(prefix: Buffer): Promise<void> {
-    const range = { lt: Buffer.concat([prefix, AFTER_ENTRIES, AFTER_ENTRIES]), keyEncoding: 'buffer', ...SLICE }
+    const lt = Buffer.concat([prefix, AFTER_ENTRIES, AFTER_ENTRIES])
+    // The last row of a slice is gone when the next slice starts at it.
     for (let last: Buffer | undefined = prefix; last !== undefined; ) {
-      const gt: Buffer = last
+      const gte: Buffer = last
       last = await this.slice(async () => {
-        const rows = await this.store.db.keys<Buffer>({ gt, ...range }).all()
+        const rows = await this.store.scan({ gte, lt }).keys(SLICE_ENTRIES)
         const batch = this.store.batch()
         for (const row of rows) batch.del(row)
         await this.store.write(batch)
@@ -270,7 +270,7 @@ export class LevelIndexes {
 
   private catalog(namespace: string, snapshot?: Snapshot): readonly IndexRecord[] {
     const key = `x${nameKey(namespace)}`
-    const bytes = this.store.db.getSync(key, { snapshot } as never) as Buffer | undefined
+    const bytes = this.store.get(key, snapshot)
     return bytes === undefined ? [] : JSON.parse(Buffer.from(decodeValue('', key, bytes).value).toString())
   }
 

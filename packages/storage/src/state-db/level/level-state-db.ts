@@ -15,10 +15,10 @@ import {
   type VersionedValue,
 } from '@heddle/api/state-db'
 import { BoundedMap, Mutex } from '@heddle/api/utilities'
-import { eraseRanges } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
-import { LevelFailure, LevelStore } from '../../level/level-store.ts'
+import { LevelFailure } from '../../level/level-failure.ts'
+import { LevelStore } from '../../level/level-store.ts'
 import type { StateEntry } from '../remote/remote-state-db.ts'
 import { findInIndexes, type IndexedSource } from '../rich-query/find-in-indexes.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
@@ -52,11 +52,6 @@ export interface LevelStateOptions {
   readonly checkTables?: boolean
 }
 
-/**
- * A flipped bit in a key hides its value, which no checksum of values can reveal. Each start therefore verifies this many
- * bytes of tables even if they were intact recently.
- */
-const RECHECKED_TABLE_BYTES = 32 << 20
 /** From this many keys on, reading in the thread pool costs the main thread less than reading synchronously. */
 const MIN_ASYNC_READ_KEYS = 64
 /**
@@ -91,7 +86,7 @@ export class LevelStateDB implements StateDB {
   /** The number of batches committed since the database was opened. */
   private batch = 0
   private readonly snapshots = new SharedSnapshots(
-    () => new SharedSnapshot(this.openedStore().db.snapshot(), this.batch, this.saved),
+    () => new SharedSnapshot(this.openedStore().snapshot(), this.batch, this.saved),
   )
 
   constructor(path: string, options: LevelStateOptions = {}) {
@@ -112,7 +107,6 @@ export class LevelStateDB implements StateDB {
         // A large value shares its block with the small ones before it. Each read of those, and each seek, would decompress all of it.
         compression: false,
         checkTables: this.options.checkTables,
-        recheckedBytes: RECHECKED_TABLE_BYTES,
       })
       const savePoint = this.store.get(SAVE_POINT_KEY)
       this.saved = savePoint && decodeSavePoint(savePoint)
@@ -120,8 +114,9 @@ export class LevelStateDB implements StateDB {
       this.indexes = new LevelIndexes(this.store, this.writes)
       await this.indexes.open()
     } catch (error) {
+      const converted = this.error(error)
       await this.close()
-      throw this.error(error)
+      throw converted
     }
   }
 
@@ -294,10 +289,12 @@ export class LevelStateDB implements StateDB {
       const keys = erased?.map(({ key }) => Buffer.from(prefix + key))
       return [{ within: Buffer.from(prefix), keys }, this.indexes!.rowsToErase(namespace, erased)]
     })
-    await eraseRanges(store, targets, () => this.snapshots.readersEnded()).catch((error) => {
-      for (const namespace of namespaces) this.indexes!.mayHaveOtherRows(namespace)
-      throw this.error(error)
-    })
+    await store
+      .erase(targets, () => this.snapshots.readersEnded())
+      .catch((error) => {
+        for (const namespace of namespaces) this.indexes!.mayHaveOtherRows(namespace)
+        throw this.error(error)
+      })
   }
 
   async *entries(): AsyncIterable<StateEntry> {
@@ -310,9 +307,9 @@ export class LevelStateDB implements StateDB {
   }
 
   private async *entriesAt(shared: SharedSnapshot): AsyncIterable<StateEntry> {
-    const iterator = this.openedStore().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
+    const scan = this.openedStore().scan({ gte: 's', lt: 't', snapshot: shared.level, pageBytes: 1 << 20 })
     try {
-      for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
+      for await (const page of scan.pages()) {
         for (const [stored, bytes] of page) {
           const { name, rest } = splitName(stored.slice(1))
           yield { namespace: name, key: rest, ...this.decode(name, rest, bytes) }
@@ -320,8 +317,6 @@ export class LevelStateDB implements StateDB {
       }
     } catch (error) {
       throw this.error(error)
-    } finally {
-      await iterator.close()
     }
   }
 
@@ -374,11 +369,10 @@ export class LevelStateDB implements StateDB {
   }
 
   private load(namespace: string, key: string, shared: SharedSnapshot | undefined): VersionedValue | undefined {
-    const { db } = this.openedStore()
+    const store = this.openedStore()
     let bytes: Buffer | undefined
     try {
-      const stored = this.prefix(namespace) + key
-      bytes = shared === undefined ? db.getSync(stored) : db.getSync(stored, { snapshot: shared.level } as never)
+      bytes = store.get(this.prefix(namespace) + key, shared?.level)
     } catch (error) {
       throw this.error(error)
     }
@@ -395,9 +389,9 @@ export class LevelStateDB implements StateDB {
     const prefix = this.prefix(namespace)
     let found: (Buffer | undefined)[]
     try {
-      found = await this.openedStore().db.getMany(
+      found = await this.openedStore().getMany(
         missing.map((i) => prefix + keys[i]!),
-        { snapshot: shared.level } as never,
+        { snapshot: shared.level },
       )
     } catch (error) {
       throw this.error(error)
@@ -415,17 +409,12 @@ export class LevelStateDB implements StateDB {
   private iterate(namespace: string, start: string, end: string, shared: SharedSnapshot, done: () => void): StateIterator {
     const prefix = this.prefix(namespace)
     const limit = end === '' ? `s${nameEnd(namespace)}` : prefix + end
-    const iterator = this.openedStore().db.iterator({
-      gte: prefix + start,
-      lt: limit,
-      snapshot: shared.level,
-      highWaterMarkBytes: 256 << 10,
-    })
+    const scan = this.openedStore().scan({ gte: prefix + start, lt: limit, snapshot: shared.level })
     let closed = false
     const close = async (): Promise<void> => {
       if (closed) return
       closed = true
-      await iterator.close()
+      await scan.close()
       done()
     }
     return {
@@ -433,7 +422,7 @@ export class LevelStateDB implements StateDB {
         if (closed || count <= 0) return []
         let page: [string, Buffer][]
         try {
-          page = await iterator.nextv(count)
+          page = await scan.next(count)
         } catch (error) {
           throw this.error(error)
         }
@@ -476,7 +465,7 @@ export class LevelStateDB implements StateDB {
   private error(error: unknown): StateError {
     const converted = levelStateError(this.path, error)
     if (converted.code === 'STATE_DB_CORRUPT' && this.store !== undefined) {
-      this.store.damage ??= new LevelFailure('corrupt', converted.message)
+      this.store.fail(new LevelFailure('corrupt', converted.message))
       this.cache.clear()
     }
     return converted
