@@ -352,9 +352,9 @@ export class LevelStateDB implements StateDB {
     return {
       range,
       find: (query, after) => {
-        this.openedStore()
-        const scan: IndexedSource['scan'] = (index, rows) => indexes.scan(namespace, index, rows, shared.level)
-        return findInIndexes({ range, getMany, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
+        const scan: IndexedSource['scan'] = (index, rows) => this.read(() => indexes.scan(namespace, index, rows, shared.level))
+        const ready = this.read(() => indexes.ready(namespace, shared.level))
+        return findInIndexes({ range, getMany, scan, indexes: ready }, query, after)
       },
       close,
     }
@@ -369,13 +369,7 @@ export class LevelStateDB implements StateDB {
   }
 
   private load(namespace: string, key: string, shared: SharedSnapshot | undefined): VersionedValue | undefined {
-    const store = this.openedStore()
-    let bytes: Buffer | undefined
-    try {
-      bytes = store.get(this.prefix(namespace) + key, shared?.level)
-    } catch (error) {
-      throw this.error(error)
-    }
+    const bytes = this.read((store) => store.get(this.prefix(namespace) + key, shared?.level))
     return bytes && this.decode(namespace, key, bytes)
   }
 
@@ -451,6 +445,14 @@ export class LevelStateDB implements StateDB {
     if (this.store === undefined) throw new StateError('STATE_DB_CLOSED', 'the state database is not open')
     if (this.store.damage !== undefined) throw this.error(this.store.damage)
     return this.store
+  }
+
+  private read<T>(read: (store: LevelStore) => T): T {
+    try {
+      return read(this.openedStore())
+    } catch (error) {
+      throw this.error(error)
+    }
   }
 
   private decode(namespace: string, key: string, bytes: Buffer): VersionedValue {
