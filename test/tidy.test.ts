@@ -24,6 +24,7 @@ describe('every rule has one home', () => {
     expect(matching(unfiltered, /\breaddir(?:Sync)?\(/).sort()).toEqual([
       'sdk/ledger-tools/verify/stored-state.ts',
       'storage/disk/private-folder.ts',
+      'storage/level/open-database.ts',
       'storage/level/table-check.ts',
     ])
   })

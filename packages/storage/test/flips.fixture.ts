@@ -158,8 +158,7 @@ function flip(path: string, trial: number): string {
 for (let trial = Number(first); trial < Number(trials); trial++) {
   const [kind, size] = [Object.keys(STORES)[trial % 3]!, trial % 2 === 0 ? 'small' : 'large'] as const
   const { path, answers } = await original(kind, size)
-  const copy = join(folder, 'copy')
-  rmSync(copy, { recursive: true, force: true })
+  const copy = join(folder, `copy-${trial}`)
   cpSync(path, copy, { recursive: true })
   const store = await STORES[kind]!(copy)
   const place = flip(copy, trial)
@@ -178,4 +177,5 @@ for (let trial = Number(first); trial < Number(trials); trial++) {
   }
   writeSync(1, `${outcome}\n`)
   await store.close().catch(() => {})
+  rmSync(copy, { recursive: true })
 }

@@ -4,8 +4,8 @@ import { systemClock } from '@heddle/api/utilities'
 import type { ClassicLevel } from 'classic-level'
 import { corruptTable, tablePath, usedTables, verifiedTail } from './table-check.ts'
 
-/** The pause between two checks grows with their size, so that they take about 0.5% of the time of a store that is read all the time. */
-const CHECKED_BYTES_PER_MS = 10_000
+/** The pause between two checks grows with their size, so that a store in constant use verifies 2 MB a second. */
+const CHECKED_BYTES_PER_MS = 2000
 const MIN_CHECK_INTERVAL_MS = 2
 /** How long a table that LevelDB has written on its own can go unnoticed. */
 const LIST_INTERVAL_MS = 1000

@@ -42,6 +42,19 @@ it('erases values that were deleted or overwritten before they reached a table',
   expect((await db.range(NAMESPACE, '', '').next(9)).map(({ key }) => key)).toEqual(['b'])
 })
 
+it('erases the witnesses of a value and of its row, which have its key', async () => {
+  const key = secret()
+  await db.setIndexes(NAMESPACE, [{ name: 'byPrice', fields: ['price'] }])
+  // Large values put the witnesses into other tables than their entries.
+  for (let i = 0; i < 8; i++) await write(`~${i}`, randomBytes(500_000).toString('hex'))
+  await write(key, '1')
+  await db.erase([NAMESPACE])
+  await write(key, undefined)
+  await db.erase([NAMESPACE], only(key, '1'))
+  const files = readdirSync(folder).filter((name) => /\.(ldb|log)$/.test(name))
+  expect(files.filter((name) => readFileSync(join(folder, name)).includes(key.slice(4)))).toEqual([])
+})
+
 it('waits for the readers that can still see a value', async () => {
   const deleted = secret()
   await write('a', deleted)
