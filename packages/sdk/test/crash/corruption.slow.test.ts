@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { createNetwork, createNetworkFromFile, type Network } from '@heddle/sdk'
+import { witnessKey } from '@heddle/storage/internal/level/witness'
 import { ClassicLevel } from 'classic-level'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
@@ -168,6 +169,7 @@ describe('another format version is rejected and left unchanged', () => {
       await copyNetwork()
       const db = new ClassicLevel<string, string>(ledger(PEER, name))
       await db.put('\0f', '99')
+      await db.del(witnessKey('\0f'), { keyEncoding: 'buffer' })
       await db.close()
       await expect(open()).rejects.toMatchObject({ code })
       await db.open()

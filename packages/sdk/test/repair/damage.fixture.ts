@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import type { NetworkOptions } from '@heddle/sdk'
 import { backUpNode, restoreNode, verifyFolder } from '@heddle/sdk/admin'
+import { FILLER_KEY, witnessKey } from '@heddle/storage/internal/level/witness'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, vi } from 'vitest'
 import { temporaryFolder } from '../support/network/snapshot.fixture.ts'
@@ -110,12 +111,12 @@ export async function overwrite(path: string, at: number, bytes: Uint8Array): Pr
   await file.write(bytes, 0, bytes.length, at)
 }
 
-/** Removes entries as a compaction does that meets a flipped bit: every checksum is valid afterward. */
+/** Removes entries together with their witnesses, so that only a comparison with the blocks can notice it. */
 export async function loseEntries(folder: string, isLost: (key: string) => boolean): Promise<void> {
-  await using db = new ClassicLevel(folder)
-  const lost = (await db.keys().all()).filter(isLost)
+  await using db = new ClassicLevel<Buffer, Buffer>(folder, { keyEncoding: 'buffer' })
+  const lost = (await db.keys({ lt: FILLER_KEY }).all()).filter((key) => isLost(key.toString()))
   expect(lost).not.toEqual([])
-  for (const key of lost) await db.del(key)
+  for (const key of [...lost, ...lost.map(witnessKey)]) await db.del(key)
 }
 
 /** Makes reads of some bytes fail with EIO, until their files are replaced. */

@@ -101,10 +101,7 @@ it.each<[string, (db: ClassicLevel) => Promise<unknown>, string]>([
 it('finds a lost row of an index for rich queries', async () => {
   const site = await Site.create()
   for (const key of ['car1', 'car2']) await site.put(key, '{"owner":"ann"}')
-  await site.whileStopped(async () => {
-    await using db = new ClassicLevel<Buffer, Buffer>(site.path(PEER, 'state'), { keyEncoding: 'buffer' })
-    await db.del((await db.keys({ gte: Buffer.from('i'), lt: Buffer.from('j') }).all()).find((key) => key.includes('car1'))!)
-  })
+  await site.whileStopped(() => loseEntries(site.path(PEER, 'state'), (key) => key.startsWith('i') && key.includes('car1')))
   expect(await site.ask('Org2', 'owned', 'ann')).toBe('car2')
   expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: false })
   expect(await site.scrub(PEER)).toContain('lacks a row')
