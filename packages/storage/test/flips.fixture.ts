@@ -24,7 +24,7 @@ const SIZES = { small: { keys: 6, blocks: 4, writes: 3 }, large: { keys: 600, bl
 /** The stores are closed after this many blocks, which writes a table. */
 const BLOCKS_PER_TABLE = 2
 /** Longer than the pause between two checks of the shared tables. */
-const PAUSE_MS = 3
+const PAUSE_MS = 15
 
 const name = (key: number): string => `key-${key}`
 const id = (block: number, key: number): string => sha256Hex(Buffer.from(`${block} ${key}`))

@@ -37,6 +37,9 @@ export async function openDatabase(path: string, options: DatabaseOptions): Prom
   // LevelDB would start afresh, delete the tables, and replay the log on top of nothing.
   if (!names.includes('CURRENT') && names.some((name) => /^\d+\.(ldb|sst|log)$/.test(name)))
     throw new LevelFailure('corrupt', 'its file CURRENT is missing')
+  // LevelDB would skip a log that it cannot read, and then delete it. If the store is open elsewhere, a log may be gone by now.
+  for (const name of names.filter((each) => /^\d+\.log$/.test(each)))
+    await readFile(join(path, name)).catch((error) => error.code === 'ENOENT' || Promise.reject(error))
   // This comes first, because LevelDB may compact a damaged table as soon as it is open, and abort the process.
   const unfinished = options.checkTables === false ? [] : await checkFolder(path, systemClock.now())
   await hideResults(path, true)

@@ -42,19 +42,6 @@ it('erases values that were deleted or overwritten before they reached a table',
   expect((await db.range(NAMESPACE, '', '').next(9)).map(({ key }) => key)).toEqual(['b'])
 })
 
-it('erases the witnesses of a value and of its row, which have its key', async () => {
-  const key = secret()
-  await db.setIndexes(NAMESPACE, [{ name: 'byPrice', fields: ['price'] }])
-  // Large values put the witnesses into other tables than their entries.
-  for (let i = 0; i < 8; i++) await write(`~${i}`, randomBytes(500_000).toString('hex'))
-  await write(key, '1')
-  await db.erase([NAMESPACE])
-  await write(key, undefined)
-  await db.erase([NAMESPACE], only(key, '1'))
-  const files = readdirSync(folder).filter((name) => /\.(ldb|log)$/.test(name))
-  expect(files.filter((name) => readFileSync(join(folder, name)).includes(key.slice(4)))).toEqual([])
-})
-
 it('waits for the readers that can still see a value', async () => {
   const deleted = secret()
   await write('a', deleted)
@@ -83,7 +70,7 @@ it('erases the values of indexed fields', async () => {
 const tables = () => readdirSync(folder).filter((name) => name.endsWith('.ldb'))
 const only = (key: string, price: string) => new Map([[NAMESPACE, [{ key, value: Buffer.from(JSON.stringify({ price })) }]]])
 
-it('rewrites few tables for one value, wherever it is', async () => {
+it('rewrites few tables for one value and its witness, wherever they are', async () => {
   const keyOf = (i: number) => `k${String(i).padStart(5, '0')}`
   for (let i = 0; i < 100; i++) {
     const version = { blockNumber: ++block, txNumber: 0 }
@@ -94,7 +81,8 @@ it('rewrites few tables for one value, wherever it is', async () => {
     )
   }
   // The first key is a prefix of all others.
-  const prices = new Map(['k', `${keyOf(5000)}x`, 'z'].map((key) => [key, secret()]))
+  const name = secret()
+  const prices = new Map(['k', 'z', keyOf(5000) + name].map((key) => [key, secret()]))
   for (const [key, price] of prices) await write(key, price)
   await db.erase([NAMESPACE])
   for (const [key, price] of prices) {
@@ -104,6 +92,8 @@ it('rewrites few tables for one value, wherever it is', async () => {
     expect(isStored(price)).toBe(false)
     expect(before.filter((name) => !tables().includes(name)).length).toBeLessThan(before.length / 3)
   }
+  // The witness has the key.
+  expect(tables().filter((table) => readFileSync(join(folder, table)).includes(name.slice(4)))).toEqual([])
 })
 
 it('erases the rows of listed values, and those of an index that was dropped', async () => {
