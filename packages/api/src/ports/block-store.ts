@@ -50,6 +50,8 @@ export interface BlockStore {
   readonly lastHash: Uint8Array | undefined
   /** The first block that a read has found damaged or unreadable, and that has not been read or replaced since. While there is one, the node is not ready. */
   readonly damage?: { readonly block: number; readonly message: string } | undefined
+  /** Set once a lookup has found the index damaged. The node then rebuilds it. */
+  readonly indexDamage?: string | undefined
   /** What the store has repaired by itself. The node removes each entry, and reports it as a finding. */
   readonly repairs?: string[]
   /**

@@ -60,6 +60,8 @@ export interface HistoryStore {
    * again after each start. It may stop early once the signal aborts.
    */
   prune?(first: number, signal: AbortSignal): Promise<void>
+  /** Set once a read has found the store damaged. The node then rebuilds it. */
+  readonly damage?: string | undefined
   /** Checks the store's own checksums in short steps, and throws HISTORY_CORRUPT if one fails. The scrub calls it before it reads the store. */
   verify?(): AsyncIterable<void>
   close(): Promise<void>

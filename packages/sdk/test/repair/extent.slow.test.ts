@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Block } from '@heddle/api/ledger'
 import { backUpNode } from '@heddle/sdk/admin'
 import { BlockFileStore } from '@heddle/storage/internal/block-store/block-file-store'
+import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, vi } from 'vitest'
 import { BadSectors, expectSound, flipText, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
@@ -79,6 +80,21 @@ describe('damage of any kind and extent', () => {
     await vi.waitFor(() => site.put('a', 'later'), WAIT)
     await expectSound(site, orderer)
   })
+})
+
+it.each([
+  ['history', 'a lost key', (site: Site) => site.ask('Org2', 'history', 'a lost key'), '1'],
+  ['blocks-index', 'n3', async (site: Site) => (await site.network.peer(PEER).block('main', 3))?.number, 3],
+])('a read that finds the %s damaged starts its rebuild, with no scrub', async (store, part, read, answer) => {
+  const site = await Site.create({ limits: { scrubPercent: 0 } })
+  await site.put('a lost key', '1')
+  await site.put('a', ...many(5))
+  await site.whileStopped(async () => {
+    await using db = new ClassicLevel(site.path(PEER, store))
+    await db.del((await db.keys().all()).find((key) => key.includes(part))!)
+  })
+  expect(await vi.waitFor(() => read(site), WAIT)).toBe(answer)
+  expect(String(site.node(PEER).status().channels[0]?.scrub?.found)).toMatch(/damaged|corrupt/)
 })
 
 describe('a backup', () => {

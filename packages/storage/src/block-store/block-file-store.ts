@@ -176,6 +176,10 @@ export class BlockFileStore implements BlockStore {
     return this.reader.damage
   }
 
+  get indexDamage(): string | undefined {
+    return this.index.damage
+  }
+
   append(block: Block): Promise<void> {
     return this.appendAll([block])
   }

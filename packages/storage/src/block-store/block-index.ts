@@ -22,6 +22,7 @@ export interface BlockIndex {
   block(number: number): BlockLocation | undefined
   /** Durably changes the places of some blocks. */
   relocate(locations: readonly (readonly [number: number, location: BlockLocation])[]): Promise<void>
+  readonly damage?: string | undefined
   verify?(): AsyncIterable<void>
   numberOf(hash: Uint8Array): number | undefined
   transaction(txId: string): TransactionLocation | undefined

@@ -182,6 +182,10 @@ export class LevelBlockIndex implements BlockIndex {
     await this.level.close()
   }
 
+  get damage(): string | undefined {
+    return this.level.damage?.message
+  }
+
   verify(): AsyncIterable<void> {
     return this.level.verify(indexError)
   }

@@ -171,6 +171,10 @@ export class LevelHistory implements HistoryStore {
     }
   }
 
+  get damage(): string | undefined {
+    return this.store.damage?.message
+  }
+
   verify(): AsyncIterable<void> {
     return this.store.verify((error) => historyError(error, this.path))
   }

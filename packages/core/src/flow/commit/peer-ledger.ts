@@ -232,6 +232,11 @@ export class PeerLedger {
     for (const store of [this.state, this.historyStore]) yield* store?.verify?.() ?? []
   }
 
+  /** @internal */
+  get historyDamage(): string | undefined {
+    return this.historyStore?.damage
+  }
+
   /** Whether the history has every write of a committed block. @internal */
   async hasHistoryOf(block: Block): Promise<boolean> {
     return this.historyStore === undefined || hasAllWrites(this.historyStore, block)

@@ -75,6 +75,7 @@ export class PeerScrub implements LedgerScrub {
   async poll(): Promise<void> {
     const { ledger, record, found } = this.deps
     if (ledger.state.damage !== undefined) throw storeDamaged('state', ledger.state.damage)
+    if (ledger.historyDamage !== undefined) throw storeDamaged('history', ledger.historyDamage)
     await ledger.privateData.auditSalvaged(async (first, last) => {
       const [pruned, damaged] = [ledger.base?.block ?? -1, ledger.blocks.damage?.block ?? -1]
       if (first <= damaged && damaged <= last) return false

@@ -4,7 +4,7 @@ import type { Block } from '@heddle/api/ledger'
 import { backoffDelay, type Metrics, messageOf, sleep } from '@heddle/api/utilities'
 import { BlockRepair, type BlockRepairDeps, intactBlock } from './block-repair.ts'
 import { checkIndex } from './check-index.ts'
-import { damagedStore, isBlockDamage, ScrubError } from './errors.ts'
+import { damagedStore, isBlockDamage, ScrubError, storeDamaged } from './errors.ts'
 import type { ScrubRecord } from './scrub-record.ts'
 
 /** How often an idle scrubber looks for damage that a read has found. */
@@ -293,6 +293,7 @@ export class Scrubber {
   /** Repairs what reads have found. A block that no node supplies is tried again later. */
   private async repairKnown(given?: number): Promise<void> {
     const { blocks, clock, ledger, logger, found } = this.deps
+    if (blocks.indexDamage !== undefined) throw storeDamaged('index', blocks.indexDamage)
     await ledger?.poll()
     for (const repair of blocks.repairs?.splice(0) ?? []) await found(repair)
     if (given === undefined && (blocks.damage === undefined || clock.monotonic() < (this.unrepaired?.retryAt ?? 0))) return
