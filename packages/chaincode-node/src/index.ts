@@ -5,7 +5,7 @@
 
 export { Child, type ChildOptions, type Exit, type OsUser } from './confinement/child.ts'
 export { type ConfinedProgram, type Confinement, confine } from './confinement/confine.ts'
-export { type NodePaths, nodePathsOf } from './confinement/read-policy.ts'
+export { type NodePaths, nodePathsOf, ReadPolicy } from './confinement/read-policy.ts'
 export { isKeyFile, isNetworkFile, isSecretName, secretsNamedIn, startOfFile } from './confinement/secret-files.ts'
 export { ChaincodeHandler, type ChaincodeHandlerDeps } from './protocol/chaincode-handler.ts'
 export type { ProtocolLimits } from './protocol/limits.ts'

@@ -7,6 +7,7 @@ import {
   definePlugin,
   type PluginContext,
 } from '@heddle/api/chaincode-runtime'
+import { nodePathsOf } from '@heddle/chaincode-node'
 import { runtimeStopped, SandboxedChaincode } from './sandboxed-chaincode.ts'
 
 /** The limits of the sandbox. `fuel` and `memoryLimit` must be equal on all endorsers, or their results can differ. */
@@ -52,6 +53,7 @@ class SandboxRuntime implements ChaincodeRuntime {
       name,
       mspId,
       code: fileURLToPath(source.url),
+      node: nodePathsOf(this.context),
       export: source.export,
       fuel,
       memoryLimitBytes: memoryLimit * 2 ** 20,

@@ -39,6 +39,9 @@ describe('a project', () => {
       { key: generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }) },
     ],
     ['network.json', { organizations: ['Org1'] }],
+    ['.secrets.json', 'a token'],
+    ['secrets.json', 'a password'],
+    ['data/ordering-options.json', { sasl: {} }],
   ])('cannot import %s', async (path, content) => {
     const main = `import secret from './${path}' with { type: 'json' }\nexport default () => secret`
     expect(await refusal({ 'main.mjs': main, [path]: JSON.stringify(content) })).toContain(`may not import ${path}`)

@@ -89,6 +89,13 @@ export class ReadPolicy {
     return "it lies beside the network's own files; keep a chaincode and its files in a folder of their own"
   }
 
+  /** Returns why a file is closed to a runtime that limits imports to the project and its dependencies by itself. */
+  refusalOfImport(path: string, content: Buffer): string | undefined {
+    if (path.includes(`${sep}node_modules${sep}`)) this.addPackage(path)
+    const refusal = this.refusalOfPath(path, false)
+    return (refusal === OUTSIDE ? undefined : refusal) ?? this.refusalOfContent(path, content)
+  }
+
   /** Returns why a file is closed to the process although its path is not. */
   refusalOfContent(path: string, content: Buffer): string | undefined {
     if (CODE.test(path) || basename(path) === 'package.json') return undefined

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { type NodePaths, ReadPolicy } from '@heddle/chaincode-node'
 import { type BuildFailure, build, type Metafile, transform } from 'esbuild'
 import { explain, importGraph, loaderOf, replacementOf } from './import-graph.ts'
 import type { ContractSupport, Program, ProgramModule } from './program.ts'
@@ -16,9 +17,9 @@ const MAX_REPORTED_ERRORS = 3
  *
  * @throws Error with the cause and the remedy
  */
-export async function buildProgram(main: string): Promise<Program> {
+export async function buildProgram(main: string, node: NodePaths): Promise<Program> {
   if (!existsSync(main)) throw new Error(`${main} does not exist; check the path, or build the project`)
-  const project = new Project(main)
+  const project = new Project(main, await ReadPolicy.of(node))
   try {
     const graph = await importGraph(project, project.main)
     const hasContracts = Object.keys(graph).some((id) => id.includes('node_modules/fabric-contract-api/'))

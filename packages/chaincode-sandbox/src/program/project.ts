@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { decodeText } from '@heddle/api/utilities'
-import { isKeyFile, isNetworkFile } from '@heddle/chaincode-node'
+import type { ReadPolicy } from '@heddle/chaincode-node'
 import { MAX_PROGRAM_BYTES } from '../limits.ts'
 
 /** The built code of `@heddle/contract` beside this package, which is outside `node_modules` in a clone of Heddle. */
@@ -27,11 +27,14 @@ export class Project {
   readonly main: string
   private readonly folders: readonly string[]
   private readonly texts = new Map<string, string>()
+  private readonly policy: ReadPolicy
   private bytes = 0
 
-  constructor(main: string) {
+  constructor(main: string, policy: ReadPolicy) {
+    this.policy = policy
     this.main = realpathSync(main)
     this.root = ancestorsOf(this.main).find((folder) => existsSync(join(folder, 'package.json'))) ?? dirname(this.main)
+    policy.addPackage(this.main, this.root)
     const above = [...ancestorsOf(this.root), ...ancestorsOf(import.meta.dirname)]
     this.folders = [this.root, ...above.map((folder) => join(folder, 'node_modules')), CONTRACT_LIBRARY]
   }
@@ -55,9 +58,8 @@ export class Project {
       this.bytes += stats.size
       if (this.bytes > MAX_PROGRAM_BYTES) throw new Error(`its modules exceed ${MAX_PROGRAM_BYTES / 2 ** 20} MiB; import less`)
       const content = readFileSync(real)
-      // A project may hold its network, whose CAs keep their keys in JSON files.
-      if (isKeyFile(real, content) || isNetworkFile(real, content))
-        throw new Error(`it may not import ${this.idOf(real)}, which holds a private key or configures a network`)
+      const refusal = this.policy.refusalOfImport(real, content)
+      if (refusal !== undefined) throw new Error(`it may not import ${this.idOf(real)}, because ${refusal}`)
       this.texts.set(real, decodeText(content, { fatal: false }))
     }
     return this.texts.get(real)

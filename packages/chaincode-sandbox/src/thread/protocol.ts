@@ -1,5 +1,5 @@
 import type { ChaincodeError, Invocation } from '@heddle/api/chaincode-runtime'
-import type { LedgerOperation, LedgerReply } from '@heddle/chaincode-node'
+import type { LedgerOperation, LedgerReply, NodePaths } from '@heddle/chaincode-node'
 import type { Program } from '../program/program.ts'
 
 /** The part of a load that is the same for every chaincode. The first thread of a process prepares it for the others. */
@@ -14,6 +14,7 @@ export interface ThreadSetup {
   readonly mspId: string
   /** The path of the main file, or the program that an earlier thread built from it. */
   readonly code: string | Program
+  readonly node: NodePaths
   readonly export: string | undefined
   readonly fuel: number
   readonly memoryLimitBytes: number

@@ -59,7 +59,7 @@ function serve(sandbox: Sandbox, base: Base, snapshot: Snapshot): void {
 
 async function build(): Promise<[Program, Base]> {
   try {
-    const program = typeof setup.code === 'string' ? await buildProgram(setup.code) : setup.code
+    const program = typeof setup.code === 'string' ? await buildProgram(setup.code, setup.node) : setup.code
     return [program, knownBase ?? { prelude: await buildPrelude(), engine: compileEngine() }]
   } finally {
     // Each thread has its own esbuild process, so a source file that crashes it affects no other chaincode.

@@ -24,7 +24,7 @@ export class SandboxFixture implements AsyncDisposable {
     }
     const logger = { child: () => ({ debug, info: silentLogger.info }) }
     this.runtime = sandbox.create(
-      { mspId, environment: { clock: systemClock, logger } } as unknown as PluginContext,
+      { mspId, environment: { clock: systemClock, logger, disk: { realPath: () => undefined } } } as unknown as PluginContext,
       options,
     ) as ChaincodeRuntime
   }
