@@ -58,7 +58,8 @@ export class CommandError extends errorFamily('CommandError', {
   },
   COMMAND_REVOCATION_PENDING: {
     duty: 'tell-operator',
-    meaning: 'The CA has revoked a user, but a channel lacks the new revocation list and still accepts that user.',
+    meaning:
+      'The CA has revoked a user, but a channel could not be updated. Until it has the revocation list, it accepts that user.',
   },
   COMMAND_NOT_CONFIRMED: {
     duty: 'fix-input',

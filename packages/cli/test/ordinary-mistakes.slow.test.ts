@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { BlockchainInfo } from '@heddle/api/model'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { commandOutput, runCommand } from './run-command.fixture.ts'
@@ -55,6 +56,13 @@ describe.each([
       '.gitignore',
       'network.yaml',
     ])
+  })
+
+  it('pipes the exact bytes of a binary result', async () => {
+    const query = ['query', 'qscc', 'GetChainInfo', 'main']
+    const piped = execFileSync(process.execPath, [program, ...query], { cwd: folder })
+    expect(BlockchainInfo.decode(piped).currentBlockHash).toHaveLength(32)
+    expect(JSON.parse(await heddle(...query, '--json')).resultBase64).toBe(piped.toString('base64'))
   })
 
   it.each([
@@ -108,7 +116,7 @@ describe.each([
     await stop()
     expect(await runCommand(['ca', 'revoke', 'shop'], folder)).toMatchObject({
       status: 1,
-      stderr: expect.stringMatching(/shop, who can STILL TRANSACT:\n {2}channel main: .*\n {2}channel other: /),
+      stderr: expect.stringMatching(/shop, who can STILL TRANSACT on [^:]+:\n {2}channel main: .*\n {2}channel other: /),
     })
   })
 })

@@ -72,7 +72,7 @@ export async function revoke(name: string, options: RevokeOptions, output: Outpu
       : output.print(done || `revoked ${name}\n`)
   if (options.json !== true) output.print(done)
   const message =
-    `the CA has revoked ${name}, who can STILL TRANSACT:${problems.map((each) => `\n  ${each}`).join('')}\n` +
+    `the CA has revoked ${name}, who can STILL TRANSACT on each channel that no earlier run has updated:${problems.map((each) => `\n  ${each}`).join('')}\n` +
     `run this command again once that is fixed, or have an administrator run \`${command}\` for each channel` +
     (options.url === undefined ? '' : ', with a FILE from `heddle ca crl`')
   throw new CommandError('COMMAND_REVOCATION_PENDING', message, { name, crl, channels })

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { Envelope, PreparedTransaction } from '@heddle/api/model'
 import type { Proposal, Transaction } from '@heddle/client'
@@ -47,10 +48,12 @@ export function submit(
       progress.show('waiting for the block')
       const { successful, status, blockNumber } = await commit.getStatus()
       progress.clear()
-      const result = text(endorsed.getResult())
-      if (options.json !== true)
-        output.print(`${result}${result === '' ? '' : '\n'}${transactionId} ${status} in block ${blockNumber}\n`)
-      else if (successful) output.json({ transactionId, blockNumber, status, result })
+      const [result, outcome] = [endorsed.getResult(), `${transactionId} ${status} in block ${blockNumber}`]
+      if (options.json !== true) {
+        if (result.length > 0) output.print(printed(result))
+        if (isUtf8(result)) output.print(`${outcome}\n`)
+        else output.log(outcome)
+      } else if (successful) output.json({ transactionId, blockNumber, status, ...fieldsOf(result) })
       if (successful) return
       const message = `the transaction is in block ${blockNumber} but is invalid (${status}), so it changed nothing`
       throw new CommandError('COMMAND_NOT_VALID', message, { transactionId, blockNumber, status })
@@ -85,9 +88,9 @@ export function query(
 ): Promise<void> {
   return withCommandErrors(async () => {
     using client = await connectAsCaller(options)
-    const result = text(await client.evaluate(proposalOf(client, chaincode, name, args, options)))
-    if (options.json === true) output.json({ result })
-    else output.print(`${result}\n`)
+    const result = await client.evaluate(proposalOf(client, chaincode, name, args, options))
+    if (options.json === true) output.json(fieldsOf(result))
+    else output.print(printed(result))
   })
 }
 
@@ -130,6 +133,12 @@ function pair(given: string): readonly [string, string] {
   throw new CommandError('COMMAND_BAD_ARGUMENT', `--transient ${given}: expected key=value`)
 }
 
-function text(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString()
+/** A text ends with a line break, and other bytes stay as they are. */
+function printed(result: Uint8Array): string | Uint8Array {
+  return isUtf8(result) ? `${Buffer.from(result)}\n` : result
+}
+
+function fieldsOf(result: Uint8Array): { result: string; resultBase64?: string } {
+  const bytes = Buffer.from(result)
+  return { result: bytes.toString(), ...(!isUtf8(bytes) && { resultBase64: bytes.toString('base64') }) }
 }
