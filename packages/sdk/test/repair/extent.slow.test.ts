@@ -82,7 +82,7 @@ describe('damage of any kind and extent', () => {
   })
 })
 
-it.each([
+it.each<[string, string, (site: Site) => Promise<unknown>, unknown]>([
   ['history', 'a lost key', (site: Site) => site.ask('Org2', 'history', 'a lost key'), '1'],
   ['blocks-index', 'n3', async (site: Site) => (await site.network.peer(PEER).block('main', 3))?.number, 3],
 ])('a read that finds the %s damaged starts its rebuild, with no scrub', async (store, part, read, answer) => {
