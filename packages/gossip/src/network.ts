@@ -70,12 +70,18 @@ export interface Topic {
   stop(): Promise<void>
 }
 
+/** The peer at a dialed address is the local one. */
+export class SelfDialError extends Error {}
+
 export interface GossipNetwork {
   /** The local peer ID. */
   readonly self: string
   /** Returns the addresses at which other peers can reach this one. */
   addresses(): readonly string[]
-  /** Resolves when the connection is established, which is after `onLink` was called with it. */
+  /**
+   * Resolves when the connection is established, which is after `onLink` was called with it.
+   * @throws SelfDialError, or any other error if the address cannot be reached
+   */
   dial(address: string, signal: AbortSignal): Promise<Link>
   onLink(listener: (link: Link) => void): void
   serve(protocol: string, maxStreams: number, handler: (link: Link, stream: FrameStream) => void): Promise<void>

@@ -8,7 +8,7 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import type { ConnectionLimits } from '../limits/limits.ts'
-import type { FrameStream, GossipNetwork, Link, Topic, TopicHandlers } from '../network.ts'
+import { type FrameStream, type GossipNetwork, type Link, SelfDialError, type Topic, type TopicHandlers } from '../network.ts'
 import { checkAddresses, listenFailed } from './addresses.ts'
 import { ConnectionBudget } from './connection-budget.ts'
 import { Frames } from './frames.ts'
@@ -103,7 +103,12 @@ export class Libp2pNetwork implements GossipNetwork {
   }
 
   async dial(address: string, signal: AbortSignal): Promise<Link> {
-    return this.linkOf(await this.libp2p.dial(multiaddr(address), { signal }))
+    const connection = await this.libp2p.dial(multiaddr(address), { signal }).catch((cause: Error) => {
+      // libp2p has no error class for this case alone, and its other messages may quote any host name.
+      const isSelf = cause?.name === 'InvalidPeerIdError' && cause.message === 'Can not dial self'
+      throw isSelf ? new SelfDialError(`${address} is this peer's own address`, { cause }) : cause
+    })
+    return this.linkOf(connection)
   }
 
   onLink(listener: (link: Link) => void): void {

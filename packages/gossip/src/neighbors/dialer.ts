@@ -3,7 +3,7 @@ import type { Clock, Logger } from '@heddle/api/utilities'
 import { deadline } from '../limits/deadline.ts'
 import { DIAL_DEFERRAL_MS, DIAL_TIMEOUT_MS } from '../limits/limits.ts'
 import type { Session } from '../links/session.ts'
-import type { GossipNetwork, Link } from '../network.ts'
+import { type GossipNetwork, type Link, SelfDialError } from '../network.ts'
 import { addressOf, type Connected, type DialPlan, peerIn } from './dial-plan.ts'
 
 export interface DialerDeps {
@@ -86,7 +86,7 @@ export class Dialer {
       if (kept?.authenticated !== undefined) plan.succeeded(address, { peer: kept.peer, mspId: kept.authenticated.mspId })
       else this.failed(address, new Error("the peer at this address did not prove its membership, or rejected this peer's"))
     } catch (error) {
-      if (isSelfDial(error)) plan.markSelf(address)
+      if (error instanceof SelfDialError) plan.markSelf(address)
       else this.failed(address, error as Error)
     } finally {
       this.dial()
@@ -99,8 +99,4 @@ export class Dialer {
       logger.warn({ address, reason: err.message }, 'cannot reach a bootstrap address; check that it is correct')
     else logger.debug({ address, err }, 'failed to dial peer')
   }
-}
-
-function isSelfDial(error: unknown): boolean {
-  return /self/i.test(`${(error as Error)?.name} ${(error as Error)?.message}`)
 }
