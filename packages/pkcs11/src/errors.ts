@@ -18,7 +18,8 @@ export class Pkcs11Error extends errorFamily('Pkcs11Error', {
   },
   PKCS11_KEY_NOT_FOUND: {
     duty: 'fix-config',
-    meaning: 'A node or CA has no key file, and the token has no private key with the ID of its certificate.',
+    meaning:
+      'A node or CA has no key file, and the token has no private key with the ID of its certificate, nor a matching one under altId.',
   },
   PKCS11_FAILED: { duty: 'retry', meaning: 'The token failed an operation. The next attempt opens a new session.' },
 }) {}

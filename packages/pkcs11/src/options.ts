@@ -8,6 +8,8 @@ export interface Pkcs11Options {
   readonly token: Secret
   /** The source of the user PIN. */
   readonly pin: Exclude<Secret, string>
+  /** Fabric's `AltID`: the text that is the `CKA_ID` of a key which is not stored under its subject key identifier. */
+  readonly altId?: Secret
   /** The nodes and CAs, such as `peer0.org1` and `ca.org1`, whose keys are generated in the token. Default: all. */
   readonly generateFor?: readonly string[]
 }
@@ -22,6 +24,11 @@ export const optionsSchema = {
     pin: {
       oneOf: secretSchema.oneOf.filter(({ type }) => type === 'object'),
       description: 'The user PIN: { file: PATH } or { env: NAME }.',
+    },
+    altId: {
+      ...secretSchema,
+      description:
+        "Fabric's AltID, the CKA_ID of existing keys that are not stored under their subject key identifier: text, { file: PATH } or { env: NAME }.",
     },
     generateFor: {
       type: 'array',

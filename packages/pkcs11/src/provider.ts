@@ -20,10 +20,11 @@ export class Pkcs11Provider extends X509IdentityProvider {
   constructor({ signatures, base }: PluginContext, options: Pkcs11Options) {
     super(signatures)
     const reader = new ConnectionOptionReader(base, (message) => new Pkcs11Error('PKCS11_OPTIONS_WRONG', `identity: ${message}`))
-    const read = (name: keyof TokenAccess): string => reader.secret(options[name], name)()
+    const read = (name: 'library' | 'token' | 'pin'): string => reader.secret(options[name], name)()
     const access = (): TokenAccess => {
       if (this.isClosed) throw new Error('the provider is closed')
-      return { library: read('library'), token: read('token'), pin: read('pin') }
+      const altId = options.altId === undefined ? undefined : reader.secret(options.altId, 'altId')()
+      return { library: read('library'), token: read('token'), pin: read('pin'), altId }
     }
     this.generateFor = options.generateFor
     this.session = new Session(access)

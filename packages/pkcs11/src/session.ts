@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { createHash, createPublicKey, verify } from 'node:crypto'
 import { encodeSignature, type KeyReference, toLowS } from '@heddle/api/identity'
 import { Pkcs11Error } from './errors.ts'
 import { CK, type Cryptoki, loadLibrary, reasonOf } from './library.ts'
@@ -8,12 +8,14 @@ export interface TokenAccess {
   readonly library: string
   readonly token: string
   readonly pin: string
+  readonly altId: string | undefined
 }
 
 interface OpenSession {
   readonly api: Cryptoki
   readonly handle: Buffer
   readonly token: string
+  readonly altId: string | undefined
   /** The handles of private keys by ID. */
   readonly keys: Map<string, Buffer>
 }
@@ -23,6 +25,10 @@ const P256 = Buffer.from('06082a8648ce3d030107', 'hex')
 const POINT_BYTES = 65
 /** r and s. */
 const SIGNATURE_BYTES = 64
+/** The signature of the largest curve that a token may hold, P-521. */
+const MAX_SIGNATURE_BYTES = 132
+/** What a key signs to show which public key it belongs to. It is no valid message of any protocol. */
+const PROBE = Buffer.from('heddle pkcs11 key probe')
 
 /** The last PIN that each token rejected. Tokens lock after a few wrong attempts, and all nodes of a process would make one. */
 const rejectedPins = new Map<string, { readonly pin: string; readonly error: Pkcs11Error }>()
@@ -92,19 +98,18 @@ export class Session {
     }
   }
 
-  private startSigning({ id, owner }: KeyReference): OpenSession {
+  private startSigning({ id, owner, publicKey }: KeyReference): OpenSession {
     const open = this.connect()
-    const { api, handle, token, keys } = open
+    const { api, handle, token, altId, keys } = open
     let key = keys.get(id)
     if (key === undefined) {
-      api.C_FindObjectsInit(handle, [
-        { type: CK.A_CLASS, value: CK.O_PRIVATE_KEY },
-        { type: CK.A_ID, value: Buffer.from(id, 'hex') },
-      ])
-      key = api.C_FindObjects(handle, 1)[0]
-      api.C_FindObjectsFinal(handle)
+      key = findKeys(open, Buffer.from(id, 'hex'))[0]
+      // This ID says nothing about the key, and other nodes or earlier enrollments may have used it too.
+      if (altId !== undefined) key ??= findKeys(open, Buffer.from(altId)).find((each) => belongsTo(open, each, publicKey))
       if (key === undefined) {
-        const message = `${owner} has no key file, and token '${token}' has no private key with the ID of its certificate, ${id}`
+        const hint =
+          altId === undefined ? 'if Fabric used AltID for the key, set altId' : 'no key under altId matches the certificate'
+        const message = `${owner} has no key file, and token '${token}' has no private key with the ID of its certificate, ${id}; ${hint}`
         throw new Pkcs11Error('PKCS11_KEY_NOT_FOUND', message, { owner, token, id })
       }
       keys.set(id, key)
@@ -115,13 +120,13 @@ export class Session {
 
   private connect(): OpenSession {
     if (this.open !== undefined) return this.open
-    const { library, token, pin } = this.access()
+    const { library, token, pin, altId } = this.access()
     const tokenKey = `${library}\0${token}`
     const rejected = rejectedPins.get(tokenKey)
     if (rejected?.pin === pin) throw rejected.error
     const api = loadLibrary(library)
     const handle = api.C_OpenSession(slotOf(api, token), CK.F_SERIAL_SESSION | CK.F_RW_SESSION)
-    this.open = { api, handle, token, keys: new Map() }
+    this.open = { api, handle, token, altId, keys: new Map() }
     try {
       api.C_Login(handle, CK.U_USER, pin)
     } catch (cause) {
@@ -143,6 +148,31 @@ export class Session {
     const reason = reasonOf(cause)
     return new Pkcs11Error('PKCS11_FAILED', `the token failed to ${action}: ${reason}`, { reason }, { cause })
   }
+}
+
+/** Returns the handles of the private elliptic-curve keys with a `CKA_ID`. */
+function findKeys({ api, handle }: OpenSession, id: Buffer): Buffer[] {
+  api.C_FindObjectsInit(handle, [
+    { type: CK.A_CLASS, value: CK.O_PRIVATE_KEY },
+    { type: CK.A_KEY_TYPE, value: CK.K_EC },
+    { type: CK.A_ID, value: id },
+  ])
+  const keys: Buffer[] = []
+  for (let key = api.C_FindObjects(handle, 1)[0]; key !== undefined; key = api.C_FindObjects(handle, 1)[0]) keys.push(key)
+  api.C_FindObjectsFinal(handle)
+  return keys
+}
+
+/** A private key object does not reveal its public key, so the test is a signature. */
+function belongsTo({ api, handle }: OpenSession, privateKey: Buffer, point: Uint8Array): boolean {
+  api.C_SignInit(handle, { mechanism: CK.M_ECDSA }, privateKey)
+  const signature = api.C_Sign(handle, sha256(PROBE), Buffer.alloc(MAX_SIGNATURE_BYTES))
+  const [x, y] = [point.subarray(1, 33), point.subarray(33)].map((each) => Buffer.from(each).toString('base64url')) as [
+    string,
+    string,
+  ]
+  const key = createPublicKey({ format: 'jwk', key: { kty: 'EC', crv: 'P-256', x, y } })
+  return signature.length === SIGNATURE_BYTES && verify('sha256', PROBE, { key, dsaEncoding: 'ieee-p1363' }, signature)
 }
 
 /** Slot numbers change, so a token is found by its label. */

@@ -204,6 +204,23 @@ it('an existing key is imported into the token', async () => {
   await write(await start(definition()))
 })
 
+it("a key is found under Fabric's AltID, among others with that ID and beside keys with the usual one", async () => {
+  const { file } = await withoutPeerKey()
+  const altId = 'the AltID of peer0'
+  const id = Buffer.from(altId).toString('hex')
+  const options = definition({ identity: hsm({ altId }) })
+  for (const namedCurve of ['P-256', 'P-384']) {
+    writeFileSync(`${file}.other`, generateKeyPairSync('ec', { namedCurve }).privateKey.export({ format: 'pem', type: 'pkcs8' }))
+    importKey('main', `${file}.other`, id)
+  }
+  await assert.rejects(start(options), { code: 'PKCS11_KEY_NOT_FOUND', message: /no key under altId matches/ })
+  importKey('main', file, id)
+  await assert.rejects(start(definition()), { code: 'PKCS11_KEY_NOT_FOUND', message: /set altId/ })
+  const network = await start(options)
+  await network.organization('Org1').addPeer('peer1.org1')
+  await write(network)
+})
+
 it('a key that does not match the certificate is refused', async () => {
   const { file, id } = await withoutPeerKey()
   writeFileSync(file, generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'pem', type: 'pkcs8' }))

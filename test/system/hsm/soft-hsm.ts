@@ -15,9 +15,9 @@ export function createTokens(folder: string, labels: readonly string[]): void {
   for (const label of labels) util('--init-token', '--free', '--label', label, '--so-pin', '654321')
 }
 
-/** Imports a key file (PKCS#8 PEM) under an ID in hexadecimal. */
+/** Imports a key file (PKCS#8 PEM) under an ID in hexadecimal, which other keys may have too. */
 export function importKey(token: string, file: string, id: string): void {
-  util('--import', file, '--token', token, '--label', 'imported', '--id', id)
+  util('--import', file, '--token', token, '--label', 'imported', '--id', id, '--force')
 }
 
 function util(...args: string[]): void {
