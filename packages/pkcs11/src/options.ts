@@ -28,7 +28,7 @@ export const optionsSchema = {
     altId: {
       ...secretSchema,
       description:
-        "Fabric's AltID, the CKA_ID of existing keys that are not stored under their subject key identifier: text, { file: PATH } or { env: NAME }.",
+        "Fabric's AltID, the ID of existing keys that are not stored under their subject key identifier: text, { file: PATH } or { env: NAME }.",
     },
     generateFor: {
       type: 'array',
