@@ -33,6 +33,8 @@ export class FakeBroker {
   operations = (1 << 3) | (1 << 4) | (1 << 8) | (1 << 10)
   /** The number of fetches that get an empty response, as under a quota. */
   throttledFetches = 0
+  /** The number of ApiVersions requests. */
+  versionRequests = 0
   /** Topic settings that override the correct ones. */
   changed: Readonly<Record<string, string>> = {}
   /** Reports no topics, like a broker that has just restarted. */
@@ -138,6 +140,7 @@ export class FakeBroker {
   }
 
   private versions(keys: number[]): Writer {
+    this.versionRequests++
     return Writer.create()
       .appendInt16(this.refusesConnections)
       .appendArray(keys, (w, key) => w.appendInt16(key).appendInt16(0).appendInt16(99))
@@ -281,7 +284,7 @@ export class FakeBroker {
       batch.writeInt32BE(offset < this.inherited ? this.epoch - 1 : this.epoch, 12)
     }
     return Writer.create()
-      .appendInt32(0)
+      .appendInt32(isHeldBack ? 10 : 0)
       .appendInt16(0)
       .appendInt32(0)
       .appendArray([id], (w) =>

@@ -1,6 +1,7 @@
-import { seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
-import { expect, it } from 'vitest'
+import { manualClock, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import { expect, it, vi } from 'vitest'
 import { Cluster } from '../src/cluster/cluster.ts'
+import { IDLE_CHECK_INTERVAL_MS } from '../src/cluster/limits.ts'
 import { decodeFetch, encodeFetch, FETCH } from '../src/cluster/requests.ts'
 import { settingsOf } from '../src/cluster/settings.ts'
 import { FakeBroker } from './broker.fixture.ts'
@@ -21,4 +22,30 @@ it('switching brokers does not fail requests in flight on the shared connection'
   expect(await answer).toMatchObject({ records: Buffer.alloc(0) })
   cluster.close()
   for (const broker of brokers) await broker.stop()
+})
+
+it('an idle connection sends requests unless it is muted, and closes when they go unanswered', async () => {
+  const broker = await FakeBroker.start()
+  const clock = manualClock()
+  const settings = settingsOf({ brokers: [broker.address] }, 'orderer', undefined)
+  const cluster = new Cluster(settings, { clock, random: seededRandom('cluster'), logger: silentLogger })
+  try {
+    const connection = await cluster.anyBroker()
+    connection.mute(3 * IDLE_CHECK_INTERVAL_MS)
+    await clock.advance(2 * IDLE_CHECK_INTERVAL_MS)
+    // Responses come in order, so the broker has now seen every earlier request.
+    await cluster.findTopic('any')
+    expect(broker.versionRequests).toBe(1)
+    await clock.advance(2 * IDLE_CHECK_INTERVAL_MS)
+    await cluster.findTopic('any')
+    expect(broker.versionRequests).toBe(2)
+    broker.stalls = true
+    await vi.waitFor(async () => {
+      await clock.advance(4 * IDLE_CHECK_INTERVAL_MS)
+      expect(connection.isOpen).toBe(false)
+    }, 30_000)
+  } finally {
+    cluster.close()
+    await broker.stop()
+  }
 })

@@ -174,7 +174,7 @@ describe('requests', () => {
       })
     })
     const whole = writer.appendTaggedFields().buffer
-    expect(decodeFetch(whole)).toEqual({ error: 0, logStart: 0, records: batch })
+    expect(decodeFetch(whole)).toEqual({ error: 0, records: batch, throttleMs: 0 })
     for (let length = 0; length < whole.length - 3; length++)
       expect(() => decodeFetch(whole.subarray(0, length))).toThrow(RangeError)
   })

@@ -1,5 +1,6 @@
 import {
   type API,
+  alterClientQuotasV1,
   Connection,
   createTopicsV7,
   deleteRecordsV2,
@@ -36,6 +37,18 @@ export class ClusterAdmin {
   async configure(topic: string, settings: Readonly<Record<string, string>>): Promise<void> {
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value, configOperation: 0 as const }))
     await this.call(incrementalAlterConfigsV1.api, [{ resourceType: 2, resourceName: topic, configs }], false)
+  }
+
+  /** Changes one setting of the broker that this object connects to. Without a value, the change is undone. */
+  async configureBroker(id: number, name: string, value?: string): Promise<void> {
+    const configs = [value === undefined ? { name, configOperation: 1 as const } : { name, value, configOperation: 0 as const }]
+    await this.call(incrementalAlterConfigsV1.api, [{ resourceType: 4, resourceName: `${id}`, configs }], false)
+  }
+
+  /** Sets a client's quota in bytes per second. Brokers apply it a moment later. */
+  async setQuota(clientId: string, key: 'consumer_byte_rate' | 'producer_byte_rate', value: number): Promise<void> {
+    const entities = [{ entityType: 'client-id' as const, entityName: clientId }]
+    await this.call(alterClientQuotasV1.api, [{ entities, ops: [{ key, value, remove: false }] }], false)
   }
 
   async deleteTopic(name: string): Promise<void> {

@@ -5,7 +5,7 @@ import type { HeddleError } from '@heddle/api/utilities'
 import kafka, { type KafkaOptions } from '@heddle/consensus-kafka'
 import type { OrderedLogProvider } from '@heddle/consensus-kit'
 import { orderedLogConformance, orderingConformance } from '@heddle/testkit'
-import { beforeAll, describe, it } from 'vitest'
+import { beforeAll, describe, it, vi } from 'vitest'
 import { kafkaLogs } from '../../../packages/consensus-kafka/src/cluster/kafka-logs.ts'
 import { requiredSettings } from '../../../packages/consensus-kafka/src/cluster/topic-settings.ts'
 import { GIVEN_BROKERS, startTestCluster, type TestCluster } from './test-cluster.ts'
@@ -234,6 +234,49 @@ describe('retention, deletion and a lost tail', () => {
   })
 })
 
+describe.concurrent('quotas', () => {
+  /** Opens a log whose quota the returned record exceeds by about seven seconds, beyond Kafka's window of ten. */
+  const throttled = async (key: 'consumer_byte_rate' | 'producer_byte_rate') => {
+    const clientId = uniquePrefix()
+    await cluster.admin.setQuota(clientId, key, 50_000)
+    const logs = provider(cluster, { clientId })
+    const log = await logs.open('channel', channelInfo)
+    await log.start()
+    const raise = (): Promise<void> => cluster.admin.setQuota(clientId, key, 1e9)
+    return { log, record: new Uint8Array(880_000), raise, [Symbol.asyncDispose]: () => log.stop().then(() => logs.stop()) }
+  }
+
+  it('a record that the quota withholds makes the log not ready, until the quota is raised', async () => {
+    await using quota = await throttled('consumer_byte_rate')
+    const { log, record } = quota
+    await log.append([record])
+    const reading = take(log, START, 2)
+    await vi.waitFor(() => assert.match(log.notReadyReason ?? '', /consumer_byte_rate/), 30_000)
+    assert.equal((await errorOf(log.append(some(['refused'])))).code, 'LOG_NOT_READY')
+    await quota.raise()
+    await vi.waitFor(() => assert.equal(log.notReadyReason, undefined), 60_000)
+    await log.append(some(['a']))
+    assert.deepEqual(
+      (await reading).map(({ data }) => data.length),
+      [record.length, 1],
+    )
+  })
+
+  it('appends are refused, with a known outcome, while the broker ignores them', async () => {
+    await using quota = await throttled('producer_byte_rate')
+    const { log, record } = quota
+    await log.append([record])
+    assert.match(log.notReadyReason ?? '', /producer_byte_rate/)
+    assert.equal((await errorOf(log.append(some(['refused'])))).code, 'LOG_NOT_READY')
+    await vi.waitFor(() => assert.equal(log.notReadyReason, undefined), 60_000)
+    await log.append(some(['a']))
+    assert.deepEqual(
+      (await take(log, START, 2)).map(({ data }) => data.length),
+      [record.length, 1],
+    )
+  })
+})
+
 for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
   it(`records compressed with ${compression} round-trip`, async () => {
     const logs = provider(cluster, { compression })
@@ -255,6 +298,31 @@ for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
     await logs.stop()
   })
 }
+
+it('batches that the broker compresses, or stamps with its own time, keep their records and positions', async () => {
+  for (const compression of ['gzip', 'snappy', 'lz4', 'zstd']) {
+    const topic = `${uniquePrefix()}rewritten`
+    await cluster.admin.createTopic(topic, 1, replicas, {
+      ...requiredSettings(MAX_RECORD_BYTES, Math.min(2, replicas)),
+      'compression.type': compression,
+      'message.timestamp.type': 'LogAppendTime',
+    })
+    const logs = provider(cluster, { topics: { channel: topic } })
+    const log = await logs.open('channel', channelInfo)
+    await log.start()
+    // Brokers compress in blocks of up to 64 KiB.
+    const records = Array.from({ length: 20 }, (_, i) => `record ${i} `.repeat(2000))
+    const position = await log.append(some(records))
+    const read = await take(log, START, records.length)
+    assert.deepEqual(
+      [read.map(({ data }) => Buffer.from(data).toString()), read.at(-1)!.position],
+      [records, position],
+      compression,
+    )
+    await log.stop()
+    await logs.stop()
+  }
+})
 
 orderedLogConformance(
   { describe, it },

@@ -1,6 +1,6 @@
 // @module-tag extended
 import assert from 'node:assert/strict'
-import { beforeAll, describe, it } from 'vitest'
+import { beforeAll, describe, it, vi } from 'vitest'
 import { requiredSettings } from '../../../packages/consensus-kafka/src/cluster/topic-settings.ts'
 import { isFull } from '../support/settings.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
@@ -49,6 +49,32 @@ describe.skipIf(GIVEN_BROKERS.length > 0)('three brokers', () => {
       ['replication.factor'],
     )
     await logs.stop()
+  })
+  it('the settings of every replica are checked, since each may become the leader', async () => {
+    const topic = `${uniquePrefix()}wrong`
+    // More than the brokers' default socket.request.max.bytes.
+    const largestRecord = 101 * 1024 * 1024
+    const { 'retention.bytes': _, ...settings } = requiredSettings(largestRecord, 2)
+    await admin.createTopic(topic, 1, 3, settings)
+    const last = new ClusterAdmin(() => cluster.addresses.slice(2))
+    await last.configureBroker(3, 'log.retention.bytes', '1000000000')
+    try {
+      // The change takes a moment to reach the broker.
+      await vi.waitFor(async () => {
+        const logs = provider({ brokers: cluster.addresses.slice(0, 1), options: {} }, { topics: { channel: topic } })
+        const error = await errorOf((await logs.open('channel', { ...channelInfo, largestRecord })).start()).finally(() =>
+          logs.stop(),
+        )
+        const named = (error.data.settings as { setting: string }[]).map(({ setting }) => setting)
+        assert.deepEqual(
+          named.filter((each) => each.startsWith('socket')).sort(),
+          [1, 2, 3].map((id) => `socket.request.max.bytes (of broker ${id})`),
+        )
+        assert.ok(named.some((each) => each.startsWith('retention.bytes')))
+      }, 30_000)
+    } finally {
+      await last.configureBroker(3, 'log.retention.bytes')
+    }
   })
   it('a created topic has three replicas and all required settings', async () => {
     const logs = provider(target())

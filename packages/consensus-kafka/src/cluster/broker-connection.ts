@@ -13,7 +13,7 @@ import {
 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import { codeOf, ErrorCode, isAuthFailure } from './failures.ts'
-import { MIN_UPLINK_BYTES_PER_MS } from './limits.ts'
+import { IDLE_CHECK_INTERVAL_MS, MIN_UPLINK_BYTES_PER_MS } from './limits.ts'
 import { FETCH, PRODUCE } from './requests.ts'
 
 /** A broker's address. */
@@ -42,6 +42,9 @@ export class BrokerConnection {
   private pendingBytes = 0
   /** Whether the SASL session is about to expire. */
   private isExpiring = false
+  private idleTimer: Timer | undefined
+  /** The monotonic time until which the broker reads nothing from this connection. */
+  private mutedUntil = 0
 
   private constructor(address: Address, connection: Connection, clock: Clock, timeoutMs: number) {
     this.address = address
@@ -69,6 +72,9 @@ export class BrokerConnection {
       await opened.track(Promise.resolve(connection.connect(address.host, address.port)))
       timer = clock.setTimer(options.connectTimeout, () => opened.close())
       await opened.checkVersions()
+      // This covers the times when no request can be sent: during a long poll, and while the broker has muted the connection.
+      connection.socket.setKeepAlive(true, 2 * IDLE_CHECK_INTERVAL_MS)
+      opened.keepBusy()
       return opened
     } catch (error) {
       opened.close()
@@ -93,6 +99,11 @@ export class BrokerConnection {
     // Closing finishes in the background.
     this.connection.close().catch(() => {})
     this.connection.socket?.destroy()
+  }
+
+  /** Notes the throttle time of a response. A request that is sent before it has passed might time out. */
+  mute(throttleMs: number): void {
+    if (throttleMs > 0) this.mutedUntil = this.clock.monotonic() + throttleMs
   }
 
   /** Sends a request that this package encoded, and decodes the response. */
@@ -147,12 +158,25 @@ export class BrokerConnection {
     })
   }
 
+  /** Proxies do not count TCP keepalive as traffic. A request also finds a dead connection before an append needs it. */
+  private keepBusy(): void {
+    if (this.failure !== undefined) return
+    const { socket } = this.connection
+    const before = socket.bytesRead
+    this.idleTimer = this.clock.setTimer(IDLE_CHECK_INTERVAL_MS, () => {
+      const isIdle = this.pending === 0 && socket.bytesRead === before && this.clock.monotonic() >= this.mutedUntil
+      if (isIdle) this.call(apiVersionsV3.api, ...CLIENT_SOFTWARE).catch(() => this.close())
+      this.keepBusy()
+    })
+  }
+
   private closeIfDone(): void {
     if (this.isExpiring && this.pending === 0) this.close()
   }
 
   private fail(error: Error): void {
     this.failure ??= error
+    this.idleTimer?.cancel()
   }
 
   private async checkVersions(): Promise<void> {

@@ -26,9 +26,16 @@ export interface Topic {
 /** The leader of partition 0. */
 export interface Leader {
   readonly topic: Topic
-  readonly broker: number
   readonly address: Address
   readonly epoch: number
+  /** The running brokers that hold the partition and so may become its leader, including this one. */
+  readonly replicas: readonly Replica[]
+}
+
+/** A broker that holds partition 0. */
+export interface Replica {
+  readonly broker: number
+  readonly address: Address
 }
 
 /** One orderer's view of a Kafka cluster: its brokers, connections and topic metadata. */
@@ -139,8 +146,10 @@ export class Cluster {
     }
     const broker = brokers.find(({ nodeId }) => nodeId === partition?.leaderId)
     if (broker === undefined || partition === undefined) return { topic, leader: undefined }
-    const { nodeId, host, port } = broker
-    return { topic, leader: { topic, broker: nodeId, address: { host, port }, epoch: partition.leaderEpoch } }
+    const replicas = brokers
+      .filter(({ nodeId }) => partition.replicaNodes.includes(nodeId))
+      .map(({ nodeId, host, port }) => ({ broker: nodeId, address: { host, port } }))
+    return { topic, leader: { topic, address: { host: broker.host, port: broker.port }, epoch: partition.leaderEpoch, replicas } }
   }
 
   /** Retries a startup step until it succeeds, fails permanently or exceeds the start timeout. */

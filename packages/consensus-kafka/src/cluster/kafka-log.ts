@@ -5,9 +5,16 @@ import { KafkaError } from '../errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'
 import type { Cluster, Leader } from './cluster.ts'
 import { appendError } from './failures.ts'
-import { LEADER_CHECK_DELAY_MS, POSITION_QUERY_WINDOW_MS, SETTINGS_CHECK_INTERVAL_MS, VERIFICATION_WAIT_MS } from './limits.ts'
+import {
+  LEADER_CHECK_DELAY_MS,
+  POSITION_QUERY_WINDOW_MS,
+  REFUSAL_DELAY_MS,
+  SETTINGS_CHECK_INTERVAL_MS,
+  VERIFICATION_WAIT_MS,
+} from './limits.ts'
 import { BATCH_OVERHEAD_BYTES, positionOf } from './record-batch.ts'
 import { decodeProduce, encodeProduce, PRODUCE } from './requests.ts'
+import { Throttle } from './throttle.ts'
 import { type RemotePosition, TopicAgreement, type TopicAgreementDeps } from './topic-agreement.ts'
 import { readTopic } from './topic-reader.ts'
 import { ensureTopic } from './topic-settings.ts'
@@ -45,7 +52,10 @@ export class KafkaLog implements OrderedLog {
   private settingsProblem = ''
   /** The last record that was read, or the one at which the chain ends. */
   private last: Pick<LogRecord, 'position'>
-  notReadyReason: string | undefined
+  /** Why the topic cannot be read, apart from a quota. */
+  private readProblem: string | undefined
+  private readonly readThrottle: Throttle
+  private readonly appendThrottle: Throttle
 
   constructor(
     cluster: Cluster,
@@ -58,6 +68,23 @@ export class KafkaLog implements OrderedLog {
     this.channel = channel
     this.last = { position: channel.after ?? START }
     this.agreement = new TopicAgreement(agreement, () => this.last.position)
+    const quota = `a Kafka quota of client ${cluster.settings.clientId} holds up`
+    this.readThrottle = new Throttle(
+      cluster.environment,
+      `${quota} reading the topic ${name}; raise its consumer_byte_rate, since brokers never deliver a batch that exceeds the quota of one window (10 seconds by default)`,
+    )
+    this.appendThrottle = new Throttle(
+      cluster.environment,
+      `${quota} appending to the topic ${name}; raise its producer_byte_rate`,
+    )
+  }
+
+  get notReadyReason(): string | undefined {
+    return this.readProblem ?? this.quotaProblem
+  }
+
+  private get quotaProblem(): string | undefined {
+    return this.readThrottle.notReadyReason ?? this.appendThrottle.notReadyReason
   }
 
   /** @throws KafkaError if no broker responds or the topic's settings are unsuitable */
@@ -117,6 +144,7 @@ export class KafkaLog implements OrderedLog {
     const records = readTopic(
       {
         cluster: this.cluster,
+        throttle: this.readThrottle,
         leader: () => this.currentLeader(),
         invalidateLeader: (leader) => {
           if (this.leader === leader) this.leader = undefined
@@ -127,7 +155,7 @@ export class KafkaLog implements OrderedLog {
         bounds: (leader, connection) => this.bounds(leader, connection),
         remotePositions: (mayBeTruncated) => this.remotePositions(mayBeTruncated, combined),
         reportStatus: (reason) => {
-          this.notReadyReason = reason
+          this.readProblem = reason
           if (reason !== undefined) return
           this.isVerified = true
           this.verification?.abort()
@@ -158,6 +186,19 @@ export class KafkaLog implements OrderedLog {
   }
 
   /**
+   * Waits out a short throttle. During a long one, a record would not reach a block in time, and its client would be left with an
+   * unknown outcome.
+   *
+   * @throws LogError LOG_NOT_READY
+   */
+  private async awaitQuota(): Promise<void> {
+    const { quotaProblem, cluster, stopped } = this
+    if (quotaProblem === undefined) return this.appendThrottle.wait(stopped.signal)
+    await sleep(cluster.environment.clock, REFUSAL_DELAY_MS, stopped.signal, true)
+    throw new LogError('LOG_NOT_READY', quotaProblem)
+  }
+
+  /**
    * Returns the positions of other orderers and of peers, since the orderer that created a peer's blocks may be gone.
    * When all nodes start together, those that are furthest ahead may respond last.
    *
@@ -178,7 +219,7 @@ export class KafkaLog implements OrderedLog {
   private remainingQueryWindow(): number {
     const now = this.cluster.environment.clock.monotonic()
     this.waitingSince ??= now
-    this.notReadyReason ??= 'the topic may have lost its tail; waiting for other orderers and peers to report their positions'
+    this.readProblem ??= 'the topic may have lost its tail; waiting for other orderers and peers to report their positions'
     return Math.max(0, this.waitingSince + POSITION_QUERY_WINDOW_MS - now)
   }
 
@@ -193,12 +234,16 @@ export class KafkaLog implements OrderedLog {
   }
 
   private async produce(records: readonly Uint8Array[]): Promise<Position> {
+    await this.awaitQuota()
     const { compression, timeouts } = this.cluster.settings
     const request = encodeProduce(this.name, records, { timeout: timeouts.request, compression })
     let connection: BrokerConnection | undefined
     try {
       connection = await this.producer()
-      const base = await this.watchLeader(connection, connection.send(PRODUCE, request, decodeProduce), LEADER_CHECK_DELAY_MS)
+      const response = connection.send(PRODUCE, request, decodeProduce)
+      const { base, throttleMs } = await this.watchLeader(connection, response, LEADER_CHECK_DELAY_MS)
+      connection.mute(throttleMs)
+      this.appendThrottle.record(throttleMs)
       return positionOf(base + records.length - 1, records.at(-1)!)
     } catch (error) {
       // After any failure, the next attempt looks up the leader and uses a new connection.
@@ -209,7 +254,7 @@ export class KafkaLog implements OrderedLog {
     }
   }
 
-  /** Returns the connection for produce requests. Reconnects if necessary, because brokers close idle connections. */
+  /** Returns the connection for produce requests. Reconnects if necessary, for example after a broker has restarted. */
   private async producer(): Promise<BrokerConnection> {
     const connection = await this.producing
     if (connection?.isOpen === true) return connection

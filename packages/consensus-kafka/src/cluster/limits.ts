@@ -19,3 +19,12 @@ export const QUERY_RETRY_DELAY_MS = 250
 export const MAX_CORRUPT_FETCHES = 3
 /** The slowest uplink, 0.8 Mbit/s, for which the timeout of a request is extended by the time that its bytes need. */
 export const MIN_UPLINK_BYTES_PER_MS = 100
+/**
+ * How often a connection is checked for traffic. One that had none sends a request, so it is never silent for more than twice as long.
+ * Load balancers and firewalls forget silent connections, often without telling either end.
+ */
+export const IDLE_CHECK_INTERVAL_MS = 5_000
+/** How long a quota may hold up reads or appends before the orderer is not ready. It is well below a client's submit timeout. */
+export const MAX_THROTTLE_MS = 5_000
+/** The delay before an append is refused because of a quota. The host repeats a refused cut record without a backoff. */
+export const REFUSAL_DELAY_MS = 100

@@ -80,35 +80,36 @@ export function encodeFetch({ topicId, leaderEpoch, offset, maxBytes, wait }: Fe
 export interface FetchResponse {
   /** Kafka's error code; 0 when there is none. */
   readonly error: number
-  readonly logStart: number
   readonly records: Buffer
+  /** How long the client must wait because it exceeds a quota. Kafka then returns no records, although it has some. */
+  readonly throttleMs: number
 }
 
 const EMPTY = Buffer.alloc(0)
 
 export function decodeFetch(bytes: Buffer): FetchResponse {
   const cursor = new Cursor(bytes)
-  cursor.int32() // throttle time
+  const throttleMs = cursor.int32()
   const error = cursor.int16()
   cursor.int32() // session
-  if (error !== 0) return { error, logStart: -1, records: EMPTY }
-  let response: FetchResponse = { error: 0, logStart: -1, records: EMPTY }
+  if (error !== 0) return { error, records: EMPTY, throttleMs }
+  let response: FetchResponse = { error: 0, records: EMPTY, throttleMs }
   for (let topics = cursor.unsigned() - 1; topics > 0; topics--) {
     cursor.take(16)
     for (let partitions = cursor.unsigned() - 1; partitions > 0; partitions--) {
-      response = decodePartition(cursor)
+      response = decodePartition(cursor, throttleMs)
     }
     cursor.skipTags()
   }
   return response
 }
 
-function decodePartition(cursor: Cursor): FetchResponse {
+function decodePartition(cursor: Cursor, throttleMs: number): FetchResponse {
   cursor.int32() // index
   const error = cursor.int16()
   cursor.int64() // high watermark
   cursor.int64() // last stable offset
-  const logStart = cursor.int64()
+  cursor.int64() // log start offset
   for (let aborted = cursor.unsigned() - 1; aborted > 0; aborted--) {
     cursor.take(16)
     cursor.skipTags()
@@ -117,14 +118,14 @@ function decodePartition(cursor: Cursor): FetchResponse {
   const length = cursor.unsigned() - 1
   const records = length > 0 ? cursor.take(length) : EMPTY
   cursor.skipTags()
-  return { error, logStart, records }
+  return { error, records, throttleMs }
 }
 
 /**
- * Returns the offset of the first appended record.
+ * Returns the offset of the first appended record, and how long the client must wait because it exceeds a quota.
  * @throws ResponseError
  */
-export function decodeProduce(bytes: Buffer): number {
+export function decodeProduce(bytes: Buffer): { readonly base: number; readonly throttleMs: number } {
   const cursor = new Cursor(bytes)
   let base = -1
   for (let topics = cursor.unsigned() - 1; topics > 0; topics--) {
@@ -146,7 +147,7 @@ export function decodeProduce(bytes: Buffer): number {
     }
     cursor.skipTags()
   }
-  return base
+  return { base, throttleMs: cursor.int32() }
 }
 
 function readString(cursor: Cursor): string {

@@ -5,10 +5,12 @@ import { ErrorCode, messageOf, ResponseError } from './failures.ts'
 import { MAX_CORRUPT_FETCHES } from './limits.ts'
 import { decodeBatches, offsetOf } from './record-batch.ts'
 import { decodeFetch, encodeFetch, FETCH, type FetchResponse } from './requests.ts'
+import type { Throttle } from './throttle.ts'
 import type { RemotePosition } from './topic-agreement.ts'
 
 export interface TopicSource {
   readonly cluster: Cluster
+  readonly throttle: Throttle
   leader(): Promise<Leader>
   /** Discards a cached leader, so that the next call to `leader` looks it up. */
   invalidateLeader(leader: Leader): void
@@ -31,6 +33,8 @@ interface FetchSession {
   readonly leader: Leader
   readonly topicId: Buffer
   readonly connection: BrokerConnection
+  /** Ends a wait for a quota. */
+  readonly closed: AbortController
 }
 
 /**
@@ -59,6 +63,7 @@ export async function* readTopic(
   let isVerified = false
   const close = (): void => {
     session?.connection.close()
+    session?.closed.abort()
     session = undefined
     fetching?.catch(() => {})
     fetching = undefined
@@ -77,8 +82,7 @@ export async function* readTopic(
         fetching = undefined
         if (signal.aborted) return
         const isOutOfRange = error === ErrorCode.OFFSET_OUT_OF_RANGE
-        // A fetch at the end of the topic comes back empty, but a consumed record must come back unless a quota
-        // throttles the fetch.
+        // A fetch at the end of the topic comes back empty, but a consumed record must come back.
         if (isOutOfRange || (error === 0 && bytes.length === 0 && expected !== undefined)) {
           if (await isLastDeleted(source, session, next, expected !== undefined)) {
             next++
@@ -158,13 +162,16 @@ async function open(source: TopicSource): Promise<FetchSession> {
     source.invalidateLeader(leader)
     throw error
   })
-  return { leader, connection, topicId: Buffer.from(leader.topic.id.replaceAll('-', ''), 'hex') }
+  return { leader, connection, closed: new AbortController(), topicId: Buffer.from(leader.topic.id.replaceAll('-', ''), 'hex') }
 }
 
-/** @param maxBytes a broker returns at least one batch regardless of this limit */
-function fetch(
-  { cluster, watchLeader }: TopicSource,
-  { connection, leader, topicId }: FetchSession,
+/**
+ * Repeats a fetch for as long as a quota withholds its records, so that an empty response always means the end of the topic.
+ * @param maxBytes a broker returns at least one batch regardless of this limit
+ */
+async function fetch(
+  { cluster, throttle, watchLeader }: TopicSource,
+  { connection, leader, topicId, closed }: FetchSession,
   offset: number,
   maxBytes = cluster.settings.fetchBytes,
 ): Promise<FetchResponse> {
@@ -175,7 +182,15 @@ function fetch(
     maxBytes,
     wait: cluster.settings.timeouts.poll,
   })
-  return watchLeader(connection, connection.send(FETCH, request, decodeFetch))
+  for (;;) {
+    await throttle.wait(closed.signal)
+    const response = await watchLeader(connection, connection.send(FETCH, request, decodeFetch))
+    const { error, records, throttleMs } = response
+    const isWithheld = throttleMs > 0 && error === 0 && records.length === 0
+    connection.mute(throttleMs)
+    throttle.record(throttleMs, isWithheld)
+    if (!isWithheld) return response
+  }
 }
 
 /**

@@ -1,7 +1,7 @@
 import { createTopicsV7, describeConfigsV4 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'
-import { type Cluster, type Leader, NotReadyError, type Topic } from './cluster.ts'
+import { type Cluster, type Leader, NotReadyError, type Replica, type Topic } from './cluster.ts'
 import { codeOf, ErrorCode, messageOf, REQUIRED_PERMISSIONS } from './failures.ts'
 import { BROKER_STARTUP_GRACE_MS } from './limits.ts'
 import { BATCH_OVERHEAD_BYTES } from './record-batch.ts'
@@ -23,6 +23,9 @@ const PERMANENT_CREATE_ERRORS = new Set<number>([
   ErrorCode.INVALID_CONFIG,
   ErrorCode.POLICY_VIOLATION,
 ])
+
+/** The settings of a topic or broker, by name. */
+type Values = ReadonlyMap<string, string | null>
 
 /** A setting that is unsuitable for ordering. */
 export interface WrongSetting {
@@ -84,7 +87,7 @@ export async function ensureTopic(
   return cluster.retry(async () => {
     const connection = await cluster.anyBroker()
     try {
-      return await validateTopic(connection, leader, { largestRecord, isInUse }, cluster.settings)
+      return await validateTopic(cluster, connection, leader, { largestRecord, isInUse })
     } catch (error) {
       if (!(error instanceof KafkaError)) connection.close()
       throw error
@@ -158,21 +161,25 @@ async function create(
 }
 
 async function validateTopic(
+  cluster: Cluster,
   connection: BrokerConnection,
   leader: Leader,
   required: Pick<TopicRequirements, 'largestRecord' | 'isInUse'>,
-  settings: Settings,
 ): Promise<ValidatedTopic> {
-  const { largestRecord } = required
-  const { topic, broker } = leader
+  const { topic } = leader
   const values = await describe(connection, TOPIC_RESOURCE, topic.name)
-  const wrong = wrongSettings(topic, values, required, settings)
-  // The principal may not be allowed to read broker settings; then only the topic's settings are checked.
-  const brokerSettings = await describe(connection, BROKER_RESOURCE, String(broker)).catch(() => undefined)
-  const request = Number(brokerSettings?.get('socket.request.max.bytes') ?? Number.POSITIVE_INFINITY)
-  const neededRequest = largestRecord + BATCH_OVERHEAD_BYTES + REQUEST_OVERHEAD_BYTES
-  if (request < neededRequest) {
-    wrong.push({ setting: 'socket.request.max.bytes (of the brokers)', value: `${request}`, needed: `at least ${neededRequest}` })
+  const wrong = wrongSettings(topic, values, required, cluster.settings)
+  let batchBytes = Number(values.get('max.message.bytes'))
+  const neededRequest = required.largestRecord + BATCH_OVERHEAD_BYTES + REQUEST_OVERHEAD_BYTES
+  const replicas = await Promise.all(leader.replicas.map((replica) => describeReplica(cluster, replica, topic.name)))
+  const common = new Set(wrong.map(({ setting }) => setting))
+  for (const { broker, topicValues = values, brokerValues } of replicas) {
+    const own = wrongSettings(topic, topicValues, required, cluster.settings).filter(({ setting }) => !common.has(setting))
+    const request = Number(brokerValues?.get('socket.request.max.bytes') ?? Number.POSITIVE_INFINITY)
+    if (request < neededRequest)
+      own.push({ setting: 'socket.request.max.bytes', value: `${request}`, needed: `at least ${neededRequest}` })
+    wrong.push(...own.map((each) => ({ ...each, setting: `${each.setting} (of broker ${broker})` })))
+    batchBytes = Math.min(batchBytes, Number(topicValues.get('max.message.bytes')), request - REQUEST_OVERHEAD_BYTES)
   }
   if (wrong.length > 0) {
     const lines = wrong.map(({ setting, value, needed }) => `${setting} is ${value}, but must be ${needed}`)
@@ -181,13 +188,29 @@ async function validateTopic(
       settings: wrong,
     })
   }
-  return { leader, batchBytes: Math.min(Number(values.get('max.message.bytes')), request - REQUEST_OVERHEAD_BYTES) }
+  return { leader, batchBytes }
+}
+
+/**
+ * Asks a replica itself, because a broker describes no other broker, and fills in its own defaults for a topic. Values are
+ * missing if it does not respond, which a later check makes up for, or if the principal may not read broker settings.
+ */
+async function describeReplica(
+  cluster: Cluster,
+  { broker, address }: Replica,
+  topic: string,
+): Promise<{ broker: number; topicValues: Values | undefined; brokerValues: Values | undefined }> {
+  const connection = await cluster.connect(address).catch(() => undefined)
+  const ask = (type: number, name: string) => connection && describe(connection, type, name).catch(() => undefined)
+  const [topicValues, brokerValues] = await Promise.all([ask(TOPIC_RESOURCE, topic), ask(BROKER_RESOURCE, String(broker))])
+  connection?.close()
+  return { broker, topicValues, brokerValues }
 }
 
 /** Returns the settings of a topic that are unsuitable for ordering. */
 export function wrongSettings(
   topic: Pick<Topic, 'partitions' | 'replicas'>,
-  values: ReadonlyMap<string, string | null>,
+  values: Values,
   { largestRecord, isInUse }: Pick<TopicRequirements, 'largestRecord' | 'isInUse'>,
   { allowSingleBroker }: Pick<Settings, 'allowSingleBroker'>,
 ): WrongSetting[] {
@@ -224,11 +247,7 @@ export function wrongSettings(
   return wrong
 }
 
-async function describe(
-  connection: BrokerConnection,
-  resourceType: number,
-  resourceName: string,
-): Promise<Map<string, string | null>> {
+async function describe(connection: BrokerConnection, resourceType: number, resourceName: string): Promise<Values> {
   const { results } = await connection.call(
     describeConfigsV4.api,
     [{ resourceType: resourceType as 2, resourceName }],
