@@ -83,4 +83,5 @@ export {
 export type { AppendLimits } from './log/log-producer.ts'
 export { compareBytes } from './log/log-record.ts'
 export { type OrderingFromLogOptions, orderingFromLog } from './log/ordering-from-log.ts'
+export { isUnreadable, setAside } from './set-aside.ts'
 export { uniqueNumber } from './unique-number.ts'

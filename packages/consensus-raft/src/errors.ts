@@ -4,13 +4,12 @@ import { errorFamily } from '@heddle/api/utilities'
 export class RaftLogError extends errorFamily('RaftLogError', {
   RAFT_LOG_CORRUPT: {
     duty: 'tell-operator',
-    meaning:
-      'A durable record of the Raft log is corrupt, so the node must not vote. Stop it, move its Raft folder away, and add it again as a new consenter.',
+    meaning: 'A durable record of the Raft log is corrupt, so the node sets the log aside, and continues as after a restore.',
   },
   RAFT_LOG_LOST: {
     duty: 'tell-operator',
     meaning:
-      'Segment files of the Raft log are missing or truncated. Restore them or, if they are permanently lost, add the node again as a new consenter.',
+      'Segment files of the Raft log are missing or truncated. The node sets the log aside, and continues as after a restore.',
   },
   RAFT_LOG_FORMAT: {
     duty: 'tell-operator',

@@ -3,9 +3,12 @@ import {
   raftConsenterOf as consenterOf,
   definePlugin,
   etcdraftMetadata,
+  isUnreadable,
   orderingFromLeader,
   type PluginContext,
+  setAside,
 } from '@heddle/consensus-kit'
+import { RaftLogError } from './errors.ts'
 import { WriteAheadLog } from './log/write-ahead-log.ts'
 import { certificateKey, certificateOf, metadataOf } from './membership/consenters.ts'
 import { checkMetadata } from './membership/metadata-rules.ts'
@@ -74,17 +77,25 @@ function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
 function createConsenter({ node, environment }: PluginContext, options: RaftOptions): Consenter {
   const all = resolveOptions(options)
   let log: WriteAheadLog | undefined
+  let wasDamaged = false
   const consenter = orderingFromLeader({
     ...all,
     async start() {
-      log = await WriteAheadLog.open({ environment, folder: FOLDER, owner: node }, { segmentBytes: all.segmentBytes })
+      const open = () => WriteAheadLog.open({ environment, folder: FOLDER, owner: node }, { segmentBytes: all.segmentBytes })
+      log = await open().catch(async (error: unknown) => {
+        wasDamaged = isDamage(error)
+        if (!wasDamaged) throw error
+        // After a crash from here on, a channel that has not recorded the loss finds its log missing, which is safe too.
+        await setAside(environment, FOLDER, error)
+        return open()
+      })
     },
     async stop() {
       const open = log
       log = undefined
       await open?.close()
     },
-    driver: (pipeline) => new RaftOrdering({ pipeline, log: () => log!, bootstrap: all.bootstrap }),
+    driver: (pipeline) => new RaftOrdering({ pipeline, log: () => log!, wasDamaged, bootstrap: all.bootstrap }),
     validateMetadata: checkMetadata,
     generationOf: (_config, tip) => generationOf(tip),
     isConsenter(config, identity) {
@@ -93,6 +104,10 @@ function createConsenter({ node, environment }: PluginContext, options: RaftOpti
     },
   })
   return { ...consenter, decodeMessage: readableMessage }
+}
+
+function isDamage(error: unknown): boolean {
+  return error instanceof RaftLogError ? ['RAFT_LOG_CORRUPT', 'RAFT_LOG_LOST'].includes(error.code) : isUnreadable(error)
 }
 
 /** A diagram's arrow already says who sends a message to whom. */

@@ -24,10 +24,18 @@ export interface Recovery {
    */
   readonly isRestored: boolean
   /**
+   * Whether the node's folder may be a copy. If it `isRestored` for that reason, it still has the plugin's files, and may only have been
+   * moved while it was behind. A plugin may then keep its files and call `complete`, provided that they show that it took part in the
+   * chain's last block. That lets a channel resume although most of its orderers were moved while a block was in flight.
+   */
+  readonly isCopy: boolean
+  /**
    * True while the plugin starts if nothing is pending, but the ledger was empty and the host has fetched all its blocks from other nodes.
    * The node is then either new or has lost its disk, and the chain does not tell which.
    */
   readonly wasEmpty: boolean
+  /** Whether the ledger `wasEmpty` because this is the node's first start on the channel, according to its operator. */
+  readonly isNew: boolean
   /**
    * Set if the operator has confirmed that the channel continues from the longest remaining chain. It names the orderers and peers that are
    * permanently lost, and may be empty.
@@ -48,6 +56,13 @@ export interface Recovery {
    * @throws OrderError ORDER_HANDED_OVER if a fetched block hands the channel to another plugin; ORDER_CHAIN_DIVERGED
    */
   confirmAlone(signal: AbortSignal): Promise<void>
+  /**
+   * For a plugin that finds its own files missing or damaged. The node `isRestored` from then on, also after a crash. Resolves when the host
+   * has fetched the longest chain, or when `signal` aborts. That may wait for other nodes, so do not let `start` wait for it.
+   *
+   * @throws OrderError ORDER_HANDED_OVER, ORDER_CHAIN_DIVERGED
+   */
+  reportLoss(signal: AbortSignal): Promise<void>
   /** Ends the recovery. Whatever the plugin needs after a crash must be durable first. */
   complete(): Promise<void>
 }

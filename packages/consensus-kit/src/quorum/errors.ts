@@ -9,7 +9,7 @@ export class BftError extends errorFamily('BftError', {
   BFT_VOTE_LOG_CORRUPT: {
     duty: 'tell-operator',
     meaning:
-      'A durable record of the vote log is corrupt, so the consenter does not know how it voted. Wait until the other consenters have added a few blocks, move the vote log of the channel aside, and start the node.',
+      'A durable record of the vote log is corrupt, so the consenter does not know how it voted. It sets the log aside, and continues as after a restore.',
   },
   BFT_VOTE_LOG_FORMAT: {
     duty: 'tell-operator',

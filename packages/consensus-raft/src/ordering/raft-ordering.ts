@@ -28,7 +28,7 @@ import {
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
 import { contactAll, haltIfDiverged, hasChainContinued, isExcludedOnPeers, isProvisional } from '../recovery/exclusion.ts'
-import { LogRecovery } from '../recovery/log-recovery.ts'
+import { keepsLog, LogRecovery } from '../recovery/log-recovery.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { RaftError } from './errors.ts'
 import { type ExclusionCheck, MessageDispatcher } from './message-dispatcher.ts'
@@ -44,6 +44,8 @@ type RetirementReason = 'lost-log' | 'disowned' | 'excluded'
 export interface RaftOrderingDeps {
   readonly pipeline: LeaderPipeline
   readonly log: () => WriteAheadLog
+  /** Whether the node has set its log aside at its start. */
+  readonly wasDamaged: boolean
   readonly bootstrap: BootstrapMode
 }
 
@@ -119,8 +121,14 @@ export class RaftOrdering implements LeaderDriver {
     if (genesisNumber > 0 && log.isForeign(channel, genesisHash)) await log.remove(channel)
     if (this.state !== 'new') return
     this.useLog(log.stored(channel, genesisHash))
+    const { recovery, tip } = this.host
+    if (recovery.isPending && keepsLog(this.host, this.stored, this.own)) await recovery.complete()
+    if (this.state !== 'new') return
     this.state = 'serving'
-    this.startup = (this.host.recovery.isPending ? this.recover() : this.checkExclusion()).catch((error) => this.fail(error))
+    // Before Raft's first block, a channel may be new to this node. If it is not, the others say so when it probes them.
+    const isLost = this.deps.wasDamaged && this.stored === undefined && this.ownId !== 0 && readBlockMetadata(tip) !== undefined
+    const startup = recovery.isPending || isLost ? this.recover(isLost) : this.checkExclusion()
+    this.startup = startup.catch((error) => this.fail(error))
     await this.join()
   }
 
@@ -298,7 +306,7 @@ export class RaftOrdering implements LeaderDriver {
   }
 
   /** Replaces the log, if necessary, and then joins consensus. */
-  private async recover(): Promise<void> {
+  private async recover(isLost: boolean): Promise<void> {
     // All survivors must derive the new ids from the chain, because their logs may come from different recoveries.
     const own = this.stored
     if (this.host.recovery.lost !== undefined) this.useLog(undefined)
@@ -313,6 +321,8 @@ export class RaftOrdering implements LeaderDriver {
       own: () => this.own,
       chainDurable: () => this.pipeline.chainDurable(),
     })
+    if (isLost && !this.host.recovery.isRestored) await this.host.recovery.reportLoss(this.stopping.signal)
+    if (this.state !== 'serving') return
     this.pipeline.follower.follow()
     const stored = await this.recovery.run(this.stopping.signal)
     if (this.state !== 'serving') return

@@ -28,6 +28,17 @@ export interface LogRecoveryDeps {
 /** The term in which the log of a majority recovery starts. It has no leader. */
 export const RECOVERY_TERM = 1
 
+/**
+ * Returns whether a node whose folder may be a copy goes on with its log. A majority has the entry of the chain's last block, so if
+ * orderers were only moved, those that must rejoin are a minority.
+ */
+export function keepsLog({ recovery, tip }: ChannelHost, stored: StoredLog | undefined, own: RaftMember | undefined): boolean {
+  if (!recovery.isCopy || recovery.lost !== undefined) return false
+  if (own === undefined) return true
+  const lastIndex = stored?.entries.at(-1)?.index ?? stored?.snapshot?.index ?? 0
+  return stored?.identity.member === own.id && lastIndex >= (readBlockMetadata(tip)?.raftIndex ?? 0)
+}
+
 /** How a recovery ends: with a new log, or with whatever log the node has. */
 type Outcome = (LogStart & { readonly id: number }) | 'unchanged'
 

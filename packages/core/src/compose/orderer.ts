@@ -29,7 +29,7 @@ export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
     [ChannelName, NodeName, Context.Genesis, BlockStore, Consenter, IdentityProvider, Signer, Environment, OrderingOptionsToken],
     {
       async create(channel, node, genesis, store, consenter, provider, signer, environment, options) {
-        const recovery = options.recovery ?? (await options.openRecovery?.(store.height === 0))
+        const recovery = options.recovery ?? (await options.openRecovery?.(store.height))
         const doubt = await options.doubts?.read()
         await openChain(store, genesis, node, channel)
         return ChainSupport.open({ ...options, recovery, doubt, channel, store, consenter, provider, signer, environment })

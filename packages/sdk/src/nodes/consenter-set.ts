@@ -13,6 +13,7 @@ export const ConsenterSetToken = coreToken<ConsenterSet>('ConsenterSet')
 interface RunningPlugin {
   readonly setup: OrderingSetup
   readonly capabilities: OrderingCapabilities
+  readonly folders: readonly string[]
   readonly consenter: Consenter
 }
 
@@ -79,7 +80,7 @@ export class ConsenterSet implements Consenter {
         this.starting = undefined
       }
       if (this.isStopped) await consenter.stop()
-      else this.running.set(consensusType, { setup, capabilities: plugin.capabilities, consenter })
+      else this.running.set(consensusType, { setup, capabilities: plugin.capabilities, folders: plugin.nodeFolders(), consenter })
       return consenter
     })
   }
@@ -88,6 +89,11 @@ export class ConsenterSet implements Consenter {
   runs(consensusType: string): boolean {
     const known = this.running.get(consensusType)
     return known !== undefined && known.setup === this.setups.get(consensusType)
+  }
+
+  /** The entries of the node's folder that the running plugins declare. */
+  get folders(): readonly string[] {
+    return [...this.running.values()].flatMap(({ folders }) => folders)
   }
 
   capabilitiesOf(consensusType: string): OrderingCapabilities | undefined {

@@ -14,11 +14,11 @@ import { ChainSupportToken, OrderingOptionsToken } from '@heddle/core/internal/f
 import type { TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
 import { OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
-import type { RecoveryOptions } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
+import type { RecoveryOptions } from '@heddle/core/internal/flow/order/recovery/recovery-record'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { OrdererNodeToken } from '@heddle/core/internal/node/orderer/orderer-node'
-import { doubtsOf, openRecovery, readImport, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
+import { doubtsOf, openRecovery, readImport, recordCopy, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { LocalTakeover } from '@heddle/core/internal/node/orderer/takeover'
 import { reportedProblem, reportedReason, scrubDetails } from '@heddle/core/internal/node/status/node-progress'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
@@ -32,6 +32,7 @@ import { capabilityProblem } from '../status/capability-problem.ts'
 import { ChannelObserver, ChannelObserverToken } from '../status/channel-observer.ts'
 import { ChannelMigration } from './channel-migration.ts'
 import { ConsenterSetToken } from './consenter-set.ts'
+import { CopyMarkers } from './copy-markers.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeDepsToken, useDirectorySync } from './node-deps.ts'
 import { ORDERER_SCRUB, RestartToken } from './scrubbing.ts'
@@ -54,6 +55,7 @@ interface ServedChannel {
 export const ServedChannelToken = coreToken<ServedChannel>('ServedChannel')
 export const LocalTakeoverToken = coreToken<LocalTakeover>('LocalTakeover')
 const ChannelMigrationToken = coreToken<ChannelMigration>('ChannelMigration')
+const CopyMarkersToken = coreToken<CopyMarkers>('CopyMarkers')
 const DirectoryRoleToken = coreToken<Pick<DirectorySyncDeps, 'chain' | 'onUnlistedPeer'>>('DirectoryRole')
 
 const { NodeName, ChannelName, Environment, IdentityProvider, Transport } = Tokens
@@ -104,6 +106,9 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
         }),
     },
   ),
+  useFactory(CopyMarkersToken, [ChannelName, ConsenterSetToken, Environment], {
+    create: (channel, consenters, environment) => new CopyMarkers(channel, () => consenters.folders, environment),
+  }),
   useFactory(
     OrderingOptionsToken,
     [
@@ -116,6 +121,7 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
       NodeDepsToken,
       Tokens.Disk,
       RestartToken,
+      CopyMarkersToken,
     ],
     {
       async create(
@@ -128,14 +134,21 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
         deps,
         disk,
         restart,
+        markers,
       ) {
         const { directory } = deps
         return {
           // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
           members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
-          // Without a data folder, the genesis block is as new as the ledger.
-          openRecovery: (isEmpty) => openRecovery(disk, channel, isEmpty && folder !== undefined),
-          recordRecovery: (isRestored) => writeRecovery(disk, channel, { isRestored, lost: undefined }),
+          async openRecovery(height) {
+            const copied = height === 0 ? undefined : await markers.findCopy()
+            if (copied !== undefined) await recordCopy(disk, channel, copied === 'votes' ? 0 : height)
+            // Without a data folder, the genesis block is as new as the ledger.
+            const record = await openRecovery(disk, channel, height === 0 && folder !== undefined)
+            await markers.renew()
+            return record
+          },
+          recordRecovery: (stored) => writeRecovery(disk, channel, stored),
           doubts: doubtsOf(disk, channel),
           capabilitiesOf: (consensusType) => consenters.capabilitiesOf(consensusType),
           peers(config) {
@@ -174,6 +187,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
   useStep('Order', [OrdererNodeToken, OrderingHostToken, Setups, PluginContext], (node, host, setups, context) =>
     pluginStep(setups.preferred, context, () => node.join(host)),
   ),
+  useStep('RenewCopyMarkers', [CopyMarkersToken, OrderingHostToken], (markers, host) => markers.keepFresh(() => host.height)),
   useStep('ServeBroadcast', [Transport, ChannelName, OrderingHostToken], (transport, channel, host) => {
     serveBroadcast(transport, host)
     return () => withdrawBroadcast(transport, channel)

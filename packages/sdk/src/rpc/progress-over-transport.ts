@@ -146,7 +146,7 @@ function detailsOf({
     conflict: conflict && { block: safe(conflict.block), nodes: conflict.nodes },
     recovery: recovery && {
       ...recovery,
-      cause: recovery.cause === 'requested' || recovery.cause === 'restored' ? recovery.cause : 'empty',
+      cause: (['requested', 'restored', 'copied'] as const).find((cause) => cause === recovery.cause) ?? 'empty',
       statedHeight: safe(recovery.statedHeight) || undefined,
       claim: recovery.claim && { node: recovery.claim.node, height: safe(recovery.claim.height) },
     },

@@ -287,6 +287,7 @@ function mainFault(
 const RECOVERING = {
   requested: 'recovering on request',
   restored: 'recovering after a restore',
+  copied: 'recovering from a copy of its folder',
   empty: 'recovering from an empty ledger',
 } as const
 

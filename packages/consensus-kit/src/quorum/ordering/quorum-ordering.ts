@@ -6,14 +6,12 @@ import {
   type Ordered,
   type OrderingConfig,
   type OrderingService,
-  type Recovery,
   type RecoveryStanding,
   type Submission,
   type Tip,
 } from '@heddle/api/ordering-service'
 import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/api/utilities'
 import type { BatchingOptions } from '../../batching/batch-pacer.ts'
-import { claimEpochFolder } from '../../epoch-folder.ts'
 import type { Equivocation, ProtocolSetup } from '../agreement/types.ts'
 import { EnvelopeExchange } from '../envelopes/envelope-exchange.ts'
 import type { EnvelopePool } from '../envelopes/envelope-pool.ts'
@@ -22,10 +20,11 @@ import { BftError } from '../errors.ts'
 import { proposerOf } from '../format/block-metadata.ts'
 import { encodeMessage } from '../format/messages.ts'
 import type { FormerRecord, VoteRecord } from '../format/records.ts'
-import { MAX_EXTENSION_TIMEOUTS, MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
+import { MAX_EXTENSION_TIMEOUTS } from '../limits.ts'
 import { type BftTimeouts, readTimeouts } from '../options.ts'
+import { openVotes, type Votes } from '../replica/open-votes.ts'
 import { Replica, type ReplicaDeps, type ReplicaEvents } from '../replica/replica.ts'
-import { VoteLog } from '../replica/vote-log.ts'
+import type { VoteLog } from '../replica/vote-log.ts'
 import { BftMetrics } from './bft-metrics.ts'
 import { BlockFetcher } from './block-fetcher.ts'
 import { ClusterLink } from './cluster-link.ts'
@@ -60,6 +59,7 @@ export class QuorumOrdering implements OrderingService {
   private records: readonly VoteRecord[] = []
   /** When each of the last two blocks is durable. */
   private readonly syncs = new Map<number, Promise<void>>()
+  private starting: Promise<void> | undefined
   private replica: Replica | undefined
   private leader: number | undefined
   private timer: Timer | undefined
@@ -119,24 +119,19 @@ export class QuorumOrdering implements OrderingService {
   }
 
   async start(): Promise<void> {
-    const { log, records } = await VoteLog.open({
-      environment: this.host.environment,
-      readFormer: this.plugin.readFormer,
-      folder: await claimEpochFolder(this.plugin.folder, this.host),
-      segmentBytes: VOTE_SEGMENT_BYTES,
-      durableTip: () => this.host.tip.number - this.host.load.blocks,
-    })
+    // After a loss, the host waits for other nodes, which may not start before this one has.
+    const delayed = Promise.withResolvers<void>()
+    const { host, plugin, logger, stopping } = this
+    const opening = openVotes({ ...plugin, host, logger, signal: stopping.signal, onDelay: delayed.resolve })
+    const started = opening.then((votes) => votes && this.serve(votes))
+    this.starting = started.catch((error) => void delayed.promise.then(() => this.fail(error)))
+    await Promise.race([started, delayed.promise])
+  }
+
+  private async serve({ log, records }: Votes): Promise<void> {
     if (this.state === 'stopped') return log.close()
     this.log = log
     this.records = records
-    const { recovery } = this.host
-    if (recovery.isPending) await this.recover(recovery, log)
-    else if (log.firstHeight > this.host.tip.number + 1)
-      this.logger.warn(
-        { height: log.firstHeight },
-        'this consenter may have voted on blocks that its chain lacks; it does not vote before it has them',
-      )
-    if (this.state !== 'new') return
     this.state = 'serving'
     this.follow(this.host.tip)
     this.tick()
@@ -146,6 +141,7 @@ export class QuorumOrdering implements OrderingService {
     if (this.replica !== undefined) this.link.send({ type: 'leave' })
     this.shutDown('the orderer stopped before the envelope was ordered')
     await this.fetcher.stop()
+    await this.starting
     await this.log?.close()
   }
 
@@ -232,23 +228,9 @@ export class QuorumOrdering implements OrderingService {
   }
 
   private get inactiveReason(): string {
-    if (this.state !== 'serving') return 'the orderer is stopped'
+    if (this.state !== 'serving') return `the orderer is ${this.state === 'new' ? 'starting' : 'stopped'}`
     if (this.ownId === undefined) return 'this orderer is not a consenter of the channel'
     return `this orderer has lost blocks or votes, and votes again from block ${this.log!.firstHeight}`
-  }
-
-  /** Voting twice at one height would make this consenter one of the f faulty ones. */
-  private async recover(recovery: Recovery, log: VoteLog): Promise<void> {
-    const next = this.host.tip.number + 1
-    // A consenter that has all its votes keeps them.
-    if (recovery.isRestored || log.firstHeight > next) {
-      // With more than f consenters restored, none of them would ever vote. The operator has accepted the longest chain instead.
-      const height = recovery.lost === undefined ? next + MAX_VOTE_LEAD : 0
-      this.records = []
-      await log.startAt(height)
-      this.logger.info({ height }, 'this consenter has caught up, and votes from the given height')
-    }
-    await recovery.complete()
   }
 
   /** Continues after a new tip, with a new replica if the configuration has changed. */

@@ -92,6 +92,16 @@ export class VoteLog {
     return this.segments[0]?.base ?? 0
   }
 
+  /** Whether the folder had no log, and none was started since. */
+  get isMissing(): boolean {
+    return this.segments.length === 0
+  }
+
+  /** Returns whether the log has a record of a height or a later one, or starts after it. */
+  reaches(height: number): boolean {
+    return this.nextBase > height
+  }
+
   /** Resolves when these records and all earlier ones are durable. After one failure, every call rejects. */
   append(records: readonly VoteRecord[]): Promise<void> {
     if (records.length === 0) return this.flushed

@@ -24,7 +24,8 @@ import type { MigrationSupport } from './migration/epoch.ts'
 import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
 import { checkQuorumRemains } from './quorum-guard.ts'
-import { ChannelRecovery, type RecoveryOptions } from './recovery/channel-recovery.ts'
+import { ChannelRecovery } from './recovery/channel-recovery.ts'
+import type { RecoveryOptions } from './recovery/recovery-record.ts'
 
 /** What an orderer's channel knows about the other nodes, and its limits. */
 export interface OrderingOptions extends RecoveryOptions {

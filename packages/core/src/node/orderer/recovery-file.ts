@@ -3,14 +3,11 @@ import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Disk } from '@heddle/api/utilities'
 import { displayPath, readFile } from '@heddle/api/utilities'
-import type { ImportRecord, RecoveryOptions, RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
+import type { ImportRecord, RecoveryOptions, RecoveryRecord, StoredRecovery } from '../../flow/order/recovery/recovery-record.ts'
 
 const FOLDER = 'recovery'
 const IMPORT_FOLDER = 'imported'
 const VERSION = 1
-
-/** What the file of a recovery says. */
-type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded'>
 
 /**
  * Returns the pending recovery of a channel on an orderer, if there is one.
@@ -20,16 +17,18 @@ type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded'>
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined
-  const { version, isRestored, lost, peerHeight = 0, wasEmpty } = parse((await readFile(disk, path)).toString())
+  const { version, isRestored, lost, peerHeight = 0, wasEmpty, copiedHeight } = parse((await readFile(disk, path)).toString())
   if (
     version !== VERSION ||
     typeof isRestored !== 'boolean' ||
     typeof peerHeight !== 'number' ||
+    !(copiedHeight === undefined || typeof copiedHeight === 'number') ||
     !(lost === undefined || Array.isArray(lost))
   )
     throw damaged(disk, path)
   // Release 0.3 marks an empty ledger by a record that says nothing else.
-  return recordOf(disk, channel, { isRestored, lost, peerHeight, wasEmpty: wasEmpty === true || (!isRestored && !lost) })
+  const isBare = !isRestored && !lost && copiedHeight === undefined
+  return recordOf(disk, channel, { isRestored, lost, peerHeight, copiedHeight, wasEmpty: wasEmpty === true || isBare })
 }
 
 /**
@@ -43,6 +42,19 @@ export async function openRecovery(disk: Disk, channel: string, isEmpty: boolean
   if (isEmpty) return writeRecovery(disk, channel, { isRestored: false, lost: undefined, ...record, wasEmpty: true })
   if (record === undefined) await unmarkFounded(disk, channel)
   return record
+}
+
+/**
+ * Durably records that a channel's files may be a copy, and keeps what else is recorded. The operator's word that the channel is new may be
+ * as old as the copy, so it no longer counts.
+ *
+ * @throws NetworkError NETWORK_DATA_CORRUPT
+ */
+export async function recordCopy(disk: Disk, channel: string, height: number): Promise<void> {
+  const record = await readRecovery(disk, channel)
+  const copiedHeight = Math.min(height, record?.copiedHeight ?? height)
+  await writeRecovery(disk, channel, { isRestored: false, lost: undefined, ...record, copiedHeight })
+  await unmarkFounded(disk, channel)
 }
 
 /** Durably records what a channel must recover from. */

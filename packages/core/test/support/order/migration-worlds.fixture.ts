@@ -5,7 +5,7 @@ import { bftQuorum } from '@heddle/api/internal/channel/consenters'
 import type * as rules from '../../../src/flow/order/recovery/recovery-rule.ts'
 import type { Doubt, Evidence, OtherNode, Shown } from '../../../src/flow/order/recovery/recovery-rule.ts'
 
-export type Rules = Pick<typeof rules, 'verdictOn' | 'isLossRenewed' | 'isIntact'>
+export type Rules = Pick<typeof rules, 'verdictOn' | 'isProvisional' | 'isLossRenewed' | 'isIntact'>
 
 const MODELS = ['sole', 'crash', 'log', 'byzantine'] as const
 type Model = (typeof MODELS)[number]
@@ -222,7 +222,7 @@ class Exploration {
     if (verdict.kind !== 'order') return []
     const lostBefore = this.world.date === 'true' ? HANDOVER_TIME : HANDOVER_TIME - 1
     const doubt = { handover, height, wasFollower, lostBefore, isRestored: this.world.loss === 'restored' }
-    return [this.interned({ ...self, isLost: false, doubt: verdict.isProvisional && doubt })]
+    return [this.interned({ ...self, isLost: false, doubt: this.rules.isProvisional(verdict.ground) && doubt })]
   }
 
   private causeOf(self: Orderer): Evidence['cause'] {

@@ -24,7 +24,10 @@ const ORDERERS = {
   empty: { height: GENESIS, cause: 'empty' },
   silent: { height: TIP, reach: 'down' },
   destroyed: { height: TIP, reach: 'gone' },
-  'old copy': { height: OLD },
+  /** Its disk was rolled back to a snapshot, which it cannot notice. */
+  'rolled back': { height: OLD },
+  'old copy': { height: OLD, cause: 'copied' },
+  moved: { height: TIP, cause: 'copied' },
   hiding: { height: TIP, lie: 'hides' },
   mute: { height: TIP, lie: 'mute' },
   withholding: { height: TIP, lie: 'withholds' },
@@ -60,7 +63,7 @@ export interface World {
 
 /** The forks that the rule is known to allow. Each must occur. */
 export const EXCEPTIONS = [
-  'an old copy of a folder was put back, and no running peer proves the next block',
+  'a disk was rolled back, and no running peer proves the next block',
   'only a member that no surviving chain names has the last blocks',
   'all known nodes are empty on the first day of a channel',
 ] as const
@@ -100,7 +103,7 @@ function isAllowed(model: World['model'], orderers: World['orderers']): boolean 
   if (model === 'log') return liars === 0 && orderers.length <= 2
   const { faults, quorum } = quorumOf(model, orderers.length)
   // A quorum has decided the last block. Under BFT, a node that has forgotten its votes without knowing it is a faulty one.
-  return count('behind') <= orderers.length - quorum && liars + (model === 'byzantine' ? count('old copy') : 0) <= faults
+  return count('behind') <= orderers.length - quorum && liars + (model === 'byzantine' ? count('rolled back') : 0) <= faults
 }
 
 function quorumOf(model: World['model'], count: number): { readonly faults: number; readonly quorum: number } {
@@ -154,7 +157,9 @@ class Play {
     const { model, orderers, peers, start } = world
     const nodeOf = (role: Node['role'], state: string, i: number, { height, cause, reach, lie }: State): Node => {
       const own = start === 'new channel' ? { height: GENESIS, cause: 'empty' as const } : { height, cause }
-      const rest = { isForked: state === 'forked', isGivenUp: false, hasForgotten: own.cause !== undefined, verdict: undefined }
+      // A copy keeps its votes. It may do so even after it has fetched a block, if they reach that far.
+      const hasForgotten = own.cause !== undefined && own.cause !== 'copied'
+      const rest = { isForked: state === 'forked', isGivenUp: false, hasForgotten, verdict: undefined }
       return {
         name: role + i,
         state,
@@ -217,6 +222,12 @@ class Play {
     return true
   }
 
+  private get isOnlyMoved(): boolean {
+    const { orderers, peers } = this.world
+    const isRunning = (state: string): boolean => ['intact', 'behind', 'moved'].includes(state)
+    return peers.length > 0 && [...orderers, ...peers].every(isRunning)
+  }
+
   private knownTo(self: Node): Node[] {
     const isKnown = ({ state }: Node): boolean =>
       state !== 'Fabric' && (state !== 'admitted later' || self.height > OLD || this.knowsAllMembers)
@@ -277,7 +288,7 @@ class Play {
     const started = this.orderers.filter(hasStarted)
     const isEmpty = started.some(({ height }) => height === GENESIS)
     const known = this.nodes.filter(({ state }) => state !== 'admitted later' && !(isEmpty && state === 'Fabric'))
-    const copy = started.find(({ state, hasForgotten }) => state === 'old copy' && !hasForgotten)
+    const copy = started.find(({ state, hasForgotten }) => state === 'rolled back' && !hasForgotten)
     if (copy !== undefined && !this.isExposed(copy)) return EXCEPTIONS[0]
     if (this.statedHeight === undefined && !this.canDecideBelow(this.heightOf(known))) {
       if (!isEmpty) return EXCEPTIONS[1]
@@ -299,7 +310,7 @@ class Play {
     const lacking = this.orderers.filter((each) => {
       if (each.verdict?.kind !== 'order' || each.height >= height) return false
       // A proof that comes after the start may come too late, so only a node that had no reason to wait may rely on one.
-      return each.hasForgotten || this.rule(this.evidenceOf(each, true)).kind === 'order'
+      return each.hasForgotten || each.state === 'old copy' || this.rule(this.evidenceOf(each, true)).kind === 'order'
     })
     // The log may have been lost too, which the plugin notices unless the chain is empty.
     if (model === 'log') return lacking.some((each) => each.height === GENESIS)
@@ -323,6 +334,7 @@ class Play {
         return 'halts'
       throw new Error('a halt does not name the conflict')
     }
+    if (waiting !== undefined && this.world.start === 'restart' && this.isOnlyMoved) throw new Error('a move needs an operator')
     const need = verdict?.kind === 'ask' ? verdict.need : undefined
     const down = (waiting === undefined ? this.orderers : named).filter(({ reach }) => reach === 'down')
     if (down.length > 0 && (need === undefined || need === 'pruned-blocks')) for (const node of down) node.reach = undefined

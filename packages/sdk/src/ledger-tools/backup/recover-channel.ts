@@ -162,15 +162,16 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     }
     await confirm(plan)
     for (const { disk, stores, read, setAside } of orderers) {
-      const { isRestored: wasRestored = false, wasEmpty = false } = (await readRecovery(disk, channel)) ?? {}
+      const { isRestored: wasRestored = false, wasEmpty = false, copiedHeight } = (await readRecovery(disk, channel)) ?? {}
       // The plugin's own log may have the blocks that are set aside, and must be discarded as after a restore.
       const isRestored = from !== undefined || wasRestored
       if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
       await unmarkFounded(disk, channel)
-      if (isRestored || wasEmpty || options.lost !== undefined)
+      if (isRestored || wasEmpty || copiedHeight !== undefined || options.lost !== undefined)
         await writeRecovery(disk, channel, {
           isRestored,
           wasEmpty,
+          copiedHeight,
           lost: options.lost && lost,
           peerHeight: options.lost && peerHeight,
         })
@@ -187,7 +188,8 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
 async function startsEmpty({ folder }: NetworkConfig, orderer: string, channel: string): Promise<boolean> {
   const disk = fileDisk(new DataFolder(folder!).node(orderer))
   const record = await readRecovery(disk, channel)
-  return record === undefined ? !(await disk.exists(ledgerFolder(channel))) : !record.isRestored && record.lost === undefined
+  if (record === undefined) return !(await disk.exists(ledgerFolder(channel)))
+  return !record.isRestored && record.lost === undefined && record.copiedHeight === undefined
 }
 
 /** A channel that does not list an orderer calls it by its common name, and so does the advice of `heddle status`. */

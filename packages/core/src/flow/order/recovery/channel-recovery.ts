@@ -9,61 +9,27 @@ import { OrderError } from '@heddle/api/ordering-service'
 import { sleep } from '@heddle/api/utilities'
 import { ChainSurvey } from './chain-survey.ts'
 import { compareChains } from './probe-nodes.ts'
-import { type EvidenceDeps, expandLost, orderingOf, otherNodes } from './recovery-evidence.ts'
+import { type EvidenceDeps, expandLost, orderingOf, otherNodes, unlistedPeers } from './recovery-evidence.ts'
+import type { RecoveryOptions, RecoveryRecord } from './recovery-record.ts'
 import {
   asksOthers,
   type Doubt,
   type Evidence,
+  endsWithVerdict,
+  type Ground,
+  hasFetchedOwnBlocks,
   isIntact,
   isLossRenewed,
-  type OtherNode,
+  isLossShown,
+  isProvisional,
+  NO_LOSS,
+  nodesToAsk,
+  nodesToConfirm,
   type Verdict,
   verdictOn,
 } from './recovery-rule.ts'
 import { describeWait, diverged, type RecoveryStatus, reportOf } from './recovery-status.ts'
 import { StartWatch } from './start-watch.ts'
-
-/** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
-export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
-  /** Whether the orderer has started with an empty ledger. Unlike the operator's request, that cannot be canceled. */
-  readonly wasEmpty?: boolean | undefined
-  /** The greatest height of any peer, according to the operator. */
-  readonly peerHeight?: number | undefined
-  /** Returns whether the operator has said that the channel is new. That may happen while the orderer waits. */
-  isFounded?(): Promise<boolean>
-  /** Removes the record durably. */
-  clear(): Promise<void>
-}
-
-/** Says that a chain comes from one of Fabric's orderers. */
-export interface ImportRecord {
-  /** That orderer's data folder. */
-  readonly source: string
-  /** The height at which the orderers have taken over, once they agree on it. */
-  readonly height: number | undefined
-  setHeight(height: number): Promise<void>
-}
-
-/** What an orderer's channel knows about recovery. */
-export interface RecoveryOptions extends Pick<EvidenceDeps, 'capabilitiesOf'> {
-  /** Set if the channel must be recovered before this node orders it. */
-  readonly recovery?: RecoveryRecord | undefined
-  /** Returns `recovery` from the orderer's disk, given whether its ledger lacks even the genesis block. */
-  readonly openRecovery?: (isEmpty: boolean) => Promise<RecoveryRecord | undefined>
-  /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
-  readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
-  /** Keeps the doubt of a provisional verdict durably, or removes it. Default: only this process remembers it. */
-  readonly doubts?: { read(): Promise<Doubt | undefined>; write(doubt: Doubt | undefined): Promise<void> }
-  /** What `doubts` had at the start. */
-  readonly doubt?: Doubt | undefined
-  readonly imported?: ImportRecord | undefined
-  /** Returns the peers that are known only by their addresses, under the names that `peerAt` gives them. Default: none. */
-  readonly unlistedPeers?: () => readonly string[]
-  /** Restarts the orderer, since a plugin need not be able to open a channel twice. Default: the channel stays halted. */
-  readonly restart?: () => void
-  /** Returns why an imported chain of this height must not be continued yet. */
-  readonly importProblem?: (source: string, height: number) => Promise<string | undefined>
-}
 
 export interface ChannelRecoveryDeps extends EvidenceDeps, RecoveryOptions {
   readonly isSharedWithFabric?: boolean
@@ -76,23 +42,6 @@ export interface ChannelRecoveryDeps extends EvidenceDeps, RecoveryOptions {
 
 type Claim = NonNullable<RecoveryStatus['claim']>
 
-/** On a busy channel, every round finds a further block. After this many, the orderer no longer insists on one that does not. */
-const MAX_BUSY_ROUNDS = 3
-
-/**
- * Returns the nodes on whose word a final verdict rests, unless they have just given it together. One that agreed earlier may since have got
- * blocks from another, which has lost them before it answered.
- */
-function toConfirm(
-  { cause, nodes }: Evidence,
-  verdict: Extract<Verdict, { kind: 'order' }>,
-  askedTogether: readonly string[],
-): string[] {
-  const agreeing = nodes.flatMap(({ name, isGivenUp, shown }) => (shown.kind === 'agrees' && !isGivenUp ? name : []))
-  const isFinal = cause !== undefined && verdict.isProvisional !== true
-  return isFinal && agreeing.some((name) => !askedTogether.includes(name)) ? agreeing : []
-}
-
 /** Gathers the evidence for the rule in recovery-rule.ts, and acts on its verdict. It needs no plugin for that, and follows handovers. */
 export class ChannelRecovery implements Recovery {
   private record: RecoveryRecord | undefined
@@ -100,7 +49,9 @@ export class ChannelRecovery implements Recovery {
   private waiting: { readonly verdict: Verdict; readonly reason: string } | undefined
   /** The epoch in which the rule last said `order`. */
   private settledEpoch: number | undefined
-  private isProvisional = false
+  private ground: Ground = 'no-loss'
+  /** Whether the operator has said that the channel is new to this orderer. */
+  private isFounded = false
   private doubt: Doubt | undefined
   /** Any loss that this process knows of is older. */
   private readonly startedAt: number
@@ -120,11 +71,20 @@ export class ChannelRecovery implements Recovery {
   }
 
   get isRestored(): boolean {
-    return (this.record ?? this.renewedDoubt)?.isRestored === true
+    return (this.record ?? this.renewedDoubt)?.isRestored === true || isLossShown(this.record?.copiedHeight, this.height)
+  }
+
+  get isCopy(): boolean {
+    return this.record?.copiedHeight !== undefined && !this.record.isRestored
   }
 
   get wasEmpty(): boolean {
-    return this.cause === 'empty'
+    return this.cause === 'empty' || (this.record?.wasEmpty === true && !this.isPending)
+  }
+
+  get isNew(): boolean {
+    // Only a ledger that is kept between processes can have been lost, and its record says so.
+    return this.wasEmpty && (this.isFounded || this.record?.wasEmpty !== true)
   }
 
   get lost(): readonly string[] | undefined {
@@ -146,7 +106,7 @@ export class ChannelRecovery implements Recovery {
   /** Undefined unless the orderer may have lost blocks or votes. */
   get status(): RecoveryStatus | undefined {
     const { cause, record, waiting } = this
-    const report = reportOf(waiting?.verdict ?? { kind: 'order' })
+    const report = reportOf(waiting?.verdict ?? NO_LOSS)
     const statedHeight = record?.peerHeight || undefined
     return cause && { cause, lost: record?.lost ?? [], ...report, statedHeight, claim: waiting && this.claim }
   }
@@ -204,18 +164,23 @@ export class ChannelRecovery implements Recovery {
     if (signal.aborted || chain.halted !== undefined) return
     this.settledEpoch = chain.epoch.number
     if (this.isImported) await imported!.setHeight(this.height)
-    if (this.height > start) environment.logger.info({ block: chain.tip.number }, 'fetched the longest chain')
-    // Neither has votes to make up for. A follower has forgotten none in any later epoch, since it has the newest chain.
-    if (['follower', 'log'].includes(orderingOf(this.deps).kind)) await this.complete()
+    const { cause, ground } = this
+    if (cause !== undefined || this.height > start)
+      environment.logger.info({ block: chain.tip.number, cause, ground }, 'this orderer has the longest chain')
+    if (endsWithVerdict({ cause, ordering: orderingOf(this.deps) }, this.isPending || this.wasEmpty)) await this.complete()
   }
 
-  async confirmAlone(signal: AbortSignal): Promise<void> {
-    const { chain, channel } = this.deps
-    const { epoch } = chain
-    await this.settle(signal, () => {}, { ordering: { kind: 'sole' } })
-    if (chain.halted !== undefined) throw chain.halted
-    if (chain.epoch !== epoch)
-      throw new OrderError('ORDER_HANDED_OVER', `channel ${channel} has changed its consensus`, { channel })
+  confirmAlone(signal: AbortSignal): Promise<void> {
+    return this.settleForPlugin(signal, { ordering: { kind: 'sole' } })
+  }
+
+  async reportLoss(signal: AbortSignal): Promise<void> {
+    // No earlier verdict may end this recovery.
+    this.settledEpoch = undefined
+    await this.completing
+    await this.begin(true)
+    await this.settleForPlugin(signal)
+    if (!signal.aborted) this.settledEpoch = this.deps.chain.epoch.number
   }
 
   compareChains(among: 'orderers' | 'peers', signal: AbortSignal, retryForMs = 0): Promise<readonly ChainComparison[]> {
@@ -230,7 +195,9 @@ export class ChannelRecovery implements Recovery {
     // A plugin that has been replaced does not speak for the next one.
     if (record === undefined || this.settledEpoch !== handover) return Promise.resolve()
     const { height, isFollower: wasFollower, startedAt: lostBefore } = this
-    const doubt = this.isProvisional ? { handover, height, wasFollower, lostBefore, isRestored: record.isRestored } : undefined
+    // A copy that learns of a further handover has shown a loss.
+    const isRestored = record.isRestored || this.isCopy
+    const doubt = isProvisional(this.ground) ? { handover, height, wasFollower, lostBefore, isRestored } : undefined
     this.completing ??= (async () => {
       await this.deps.doubts?.write(doubt)
       await record.clear()
@@ -239,6 +206,15 @@ export class ChannelRecovery implements Recovery {
       this.completing = undefined
     })()
     return this.completing
+  }
+
+  private async settleForPlugin(signal: AbortSignal, known: Partial<Evidence> = {}): Promise<void> {
+    const { chain, channel } = this.deps
+    const { epoch } = chain
+    await this.settle(signal, () => {}, known)
+    if (chain.halted !== undefined) throw chain.halted
+    if (chain.epoch !== epoch)
+      throw new OrderError('ORDER_HANDED_OVER', `channel ${channel} has changed its consensus`, { channel })
   }
 
   /** Resolves when the verdict is `order`, the channel has halted, or `signal` aborts. The fetched blocks are then durable. */
@@ -261,17 +237,16 @@ export class ChannelRecovery implements Recovery {
     const survey = new ChainSurvey(this.deps)
     let warnAt = clock.monotonic() + RECOVERY_FIRST_WARNING_MS
     let advancedAt = clock.monotonic()
-    /** The nodes of the last round, unless blocks were fetched after it. */
     let askedTogether: readonly string[] = []
     let busyRounds = 0
     for (let askedAt = 0; !signal.aborted && chain.halted === undefined; ) {
       const { evidence, verdict } = await this.judge(survey, known)
       if (verdict.kind === 'halt') throw diverged(channel, verdict)
-      const open = this.toAsk(evidence, verdict, survey)
-      const isConfirming = verdict.kind === 'order' && open.length === 0 && busyRounds < MAX_BUSY_ROUNDS
-      const nodes = isConfirming ? toConfirm(evidence, verdict, askedTogether) : open
+      const open = nodesToAsk(evidence, verdict, unlistedPeers(this.deps, survey, this.deps.peers?.()))
+      const isConfirming = verdict.kind === 'order' && open.length === 0
+      const nodes = isConfirming ? nodesToConfirm(evidence, verdict.ground, askedTogether, busyRounds) : open
       if (verdict.kind === 'order' && nodes.length === 0) {
-        this.isProvisional = verdict.isProvisional === true
+        this.ground = verdict.ground
         return this.reportOtherChains(evidence)
       }
       // Nodes are asked again at once if another has supplied blocks meanwhile.
@@ -299,15 +274,15 @@ export class ChannelRecovery implements Recovery {
   /** Reads the evidence that takes I/O, applies the rule, and publishes the verdict. */
   private async judge(survey: ChainSurvey, known: Partial<Evidence>): Promise<{ evidence: Evidence; verdict: Verdict }> {
     const { chain, environment, imported, importProblem: problemOf } = this.deps
-    if (this.hasFetchedOwnBlocks(survey)) await this.begin(true)
-    const isFirstDay = this.height === 1 && environment.clock.now() - chain.epoch.time < NEW_CHANNEL_MAX_AGE_MS
-    const isCalledNew = (await this.record?.isFounded?.()) === true
+    if (hasFetchedOwnBlocks(this.evidence(survey))) await this.begin(true)
+    const isFirstDay = environment.clock.now() - chain.epoch.time < NEW_CHANNEL_MAX_AGE_MS
+    this.isFounded = (await this.record?.isFounded?.()) === true
     const importProblem = this.isImported ? await problemOf?.(imported!.source, this.height) : undefined
     const fabric = importProblem === undefined ? 'fabric-stopped' : 'fabric-active'
     const evidence: Evidence = {
       ...this.evidence(survey),
       isFirstDay,
-      isCalledNew,
+      isCalledNew: this.isFounded,
       imported: this.isImported ? fabric : undefined,
       ...known,
     }
@@ -337,31 +312,6 @@ export class ChannelRecovery implements Recovery {
     }
   }
 
-  /**
-   * Returns the nodes of the verdict, and those that may have become witnesses since they agreed. A node that is given
-   * up, or whose organization this chain has not admitted yet, may still have the longest chain. It is asked last, and only once if the
-   * rule is satisfied, so that it can neither delay nor outvote the others.
-   */
-  private toAsk(evidence: Evidence, verdict: Exclude<Verdict, { kind: 'halt' }>, { findings }: ChainSurvey): readonly string[] {
-    if (!asksOthers(evidence) || evidence.imported === 'fabric-active') return []
-    const all = [...new Set([...evidence.nodes.map(({ name }) => name), ...(this.deps.peers?.() ?? [])])]
-    if (verdict.kind === 'order') return all.filter((node) => !findings.has(node))
-    const mayVouchLater = ({ shown }: OtherNode): boolean =>
-      shown.kind === 'agrees' && (!shown.isIntact || shown.last <= evidence.handover)
-    const recovering = evidence.nodes.filter(mayVouchLater).map(({ name }) => name)
-    const open = verdict.nodes.length > 0 ? verdict.nodes : all.filter((node) => findings.get(node)?.kind !== 'agrees')
-    return [...open, ...recovering]
-  }
-
-  /** Whether a sole orderer that seemed new has fetched all that is proved, and found blocks that only it can have made. */
-  private hasFetchedOwnBlocks(survey: ChainSurvey): boolean {
-    const { cause, ordering, nodes } = this.evidence(survey)
-    const isFetching = nodes.some(({ shown }) => shown.kind === 'unasked' || shown.kind === 'ahead')
-    return (
-      cause === 'empty' && ordering.kind === 'sole' && !isFetching && this.deps.chain.tip.number > this.deps.chain.epoch.number
-    )
-  }
-
   private reportOtherChains({ nodes }: Evidence): void {
     const { channel, environment } = this.deps
     const others = nodes.flatMap(({ name, isGivenUp, shown }) => (shown.kind === 'contradicts' && !isGivenUp ? name : []))
@@ -377,12 +327,14 @@ export class ChannelRecovery implements Recovery {
   }
 
   private async begin(isRestored: boolean): Promise<void> {
-    this.record = (await this.deps.recordRecovery?.(isRestored)) ?? { isRestored, lost: undefined, clear: async () => {} }
+    const stored = { isRestored, lost: this.record?.lost, peerHeight: this.record?.peerHeight }
+    this.record = (await this.deps.recordRecovery?.(stored)) ?? { ...stored, clear: async () => {} }
   }
 
   private get cause(): Evidence['cause'] {
     if ((this.record ?? this.renewedDoubt) === undefined) return undefined
-    return this.record?.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
+    if (this.record?.lost !== undefined) return 'requested'
+    return this.isCopy ? 'copied' : this.isRestored ? 'restored' : 'empty'
   }
 
   private get renewedDoubt(): Doubt | undefined {

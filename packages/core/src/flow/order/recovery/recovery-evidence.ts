@@ -64,6 +64,16 @@ export function otherNodes(
     }))
 }
 
+/** Describes those of some peers that the chain does not name. */
+export function unlistedPeers(
+  deps: EvidenceDeps,
+  survey: ChainSurvey,
+  peers: readonly string[] = [],
+): Pick<OtherNode, 'name' | 'shown'>[] {
+  const listed = new Set(deps.nodes())
+  return peers.flatMap((name) => (listed.has(name) ? [] : { name, shown: survey.findings.get(name) ?? { kind: 'unasked' } }))
+}
+
 /** Replaces `@MSPID` by all nodes of that organization. It exists because a member can list any number of nodes under any names. */
 export function expandLost({ nodes, mspIdOf }: Pick<EvidenceDeps, 'nodes' | 'mspIdOf'>, lost: readonly string[]): string[] {
   const isOf = (node: string, mspId: string): boolean => mspIdOf(node) === mspId || parsePeerAt(node)?.mspId === mspId

@@ -9,7 +9,7 @@ import {
   type Rules,
 } from '../../../../test/support/order/migration-worlds.fixture.ts'
 import { EXCEPTIONS, play, type Rule, worlds } from '../../../../test/support/order/recovery-worlds.fixture.ts'
-import { type Evidence, isLossRenewed, type OtherNode, type Shown, type Verdict } from './recovery-rule.ts'
+import { type Evidence, type Ground, isLossRenewed, type OtherNode, type Shown, type Verdict } from './recovery-rule.ts'
 
 /** Guards against a change that leaves worlds out by mistake. */
 const WORLDS = 721_160
@@ -20,7 +20,7 @@ const SOURCE = stripTypeScriptTypes(readFileSync(new URL('recovery-rule.ts', imp
 function rulesWith(find = '', replace = ''): Rules {
   if (find !== '') expect(SOURCE.split(find), `occurrences of ${find}`).toHaveLength(2)
   const source = SOURCE.replace(find, replace).replaceAll(/^export /gm, '')
-  return new Function(`${source}; return { verdictOn, isLossRenewed, isIntact }`)() as Rules
+  return new Function(`${source}; return { verdictOn, isProvisional, isLossRenewed, isIntact }`)() as Rules
 }
 
 /** Plays all worlds, and returns how often each outcome has occurred. */
@@ -66,8 +66,8 @@ const OTHER: Shown = { kind: 'contradicts', block: 3, isIntact: true }
 const REPLACED: Shown = { ...OTHER, isReplacement: true }
 const BFT = { kind: 'byzantine', consenters: 4, quorum: 3, faults: 1 } as const
 const FOLLOWER = { ordering: { kind: 'follower' } } as const
-const ORDER: Verdict = { kind: 'order' }
-const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
+const order = (ground: Ground): Verdict => ({ kind: 'order', ground })
+const [NO_LOSS, ALL_HEARD, WITNESSES] = [order('no-loss'), order('all-heard'), order('witnesses')]
 
 const node = (role: OtherNode['role'], shown: Shown, isOwn = false): OtherNode => ({
   name: role,
@@ -82,7 +82,7 @@ const witnesses = Array.from({ length: 3 }, () => node('consenter', INTACT))
 
 /** What the worlds lack: imports, earlier recoveries, false statements, and what may go on without an operator. */
 const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
-  ['another genesis block is no conflict', { nodes: [...witnesses, node('peer', { ...OTHER, block: 0 })] }, PROVISIONAL],
+  ['another genesis block is no conflict', { nodes: [...witnesses, node('peer', { ...OTHER, block: 0 })] }, WITNESSES],
   [
     "an import waits for Fabric's orderers",
     { cause: undefined, imported: 'fabric-active' },
@@ -91,10 +91,10 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     "an import needs none of Fabric's peers",
     { imported: 'fabric-stopped', peers: 'fabric', nodes: [node('peer', SILENT)] },
-    ORDER,
+    ALL_HEARD,
   ],
-  ['orderers without peers need none', { peers: 'none' }, ORDER],
-  ['an ordinary restart waits for nobody', { cause: undefined, nodes: [node('peer', { kind: 'unasked' })] }, ORDER],
+  ['orderers without peers need none', { peers: 'none' }, ALL_HEARD],
+  ['an ordinary restart waits for nobody', { cause: undefined, nodes: [node('peer', { kind: 'unasked' })] }, NO_LOSS],
   [
     'a ledger without blocks is no ordinary restart',
     { cause: undefined, height: 1, nodes: [node('peer', { kind: 'unasked' })] },
@@ -108,14 +108,18 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     'empty nodes begin a channel on its first day',
     { cause: 'empty', height: 1, isFirstDay: true, nodes: [node('peer', INTACT)] },
-    ORDER,
+    ALL_HEARD,
   ],
-  ['a new channel waits for nobody', { cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, ORDER],
+  [
+    'a new channel waits for nobody',
+    { cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] },
+    order('new-channel'),
+  ],
   ['a channel with blocks is not new', { cause: 'empty', isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
   ['nor is one that was restored', { height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
-  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, PROVISIONAL],
-  ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, PROVISIONAL],
-  ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, PROVISIONAL],
+  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, order('external-log')],
+  ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, WITNESSES],
+  ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, WITNESSES],
   ['a claim is reported', { hasClaim: true, nodes: [node('peer', INTACT)] }, { kind: 'ask', nodes: [], need: 'claim' }],
   ['but not while an orderer may answer', { hasClaim: true, nodes: [node('consenter', SILENT)] }, wait('consenter')],
   ['an orderer that does not decide is no witness', { nodes: [node('orderer', INTACT), node('peer', SILENT)] }, wait('peer')],
@@ -127,26 +131,37 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     'under BFT, a witness needs no block after the handover',
     { ordering: BFT, handover: 4, nodes: [...witnesses, node('peer', SILENT)] },
-    PROVISIONAL,
+    WITNESSES,
   ],
-  ['three of four consenters spare the peers', { ordering: BFT, nodes: [...witnesses, node('peer', SILENT)] }, PROVISIONAL],
+  ['three of four consenters spare the peers', { ordering: BFT, nodes: [...witnesses, node('peer', SILENT)] }, WITNESSES],
   [
     'a request waits for all nodes',
     { cause: 'requested', nodes: [node('consenter', INTACT), node('peer', SILENT)] },
     wait('peer'),
   ],
-  ['a request needs no peer if none is left', { cause: 'requested', nodes: witnesses }, PROVISIONAL],
+  ['a request needs no peer if none is left', { cause: 'requested', nodes: witnesses }, WITNESSES],
   [
     'witnesses do not replace a stated height',
     { statedHeight: 9, nodes: witnesses },
     { kind: 'ask', nodes: [], need: 'unreached-height' },
   ],
-  ['a stated height spares the peers', { cause: 'requested', statedHeight: 5, nodes: [node('peer', SILENT)] }, ORDER],
+  ['a stated height spares the peers', { cause: 'requested', statedHeight: 5, nodes: [node('peer', SILENT)] }, ALL_HEARD],
   [
     'an empty follower needs any intact orderer',
     { ...FOLLOWER, cause: 'empty', nodes: [node('orderer', INTACT), node('peer', SILENT)] },
-    PROVISIONAL,
+    WITNESSES,
   ],
+  [
+    'a copy needs a witness in every majority',
+    { cause: 'copied', nodes: [node('consenter', INTACT), node('consenter', SILENT)] },
+    wait('consenter'),
+  ],
+  [
+    'such witnesses spare the peers',
+    { cause: 'copied', nodes: [...witnesses, node('consenter', SILENT), node('peer', SILENT)] },
+    WITNESSES,
+  ],
+  ['a channel without blocks resumes after a move', { cause: 'copied', height: 1, nodes: [node('peer', INTACT)] }, ALL_HEARD],
   ['a restored follower needs all nodes', { ...FOLLOWER, nodes: [node('orderer', INTACT), node('peer', SILENT)] }, wait('peer')],
   [
     'a follower begins no channel',
@@ -161,7 +176,7 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     'a quorum outweighs a signature from before its handover',
     { ordering: BFT, handover: 3, needsQuorum: true, nodes: [...witnesses, node('peer', OTHER)] },
-    PROVISIONAL,
+    WITNESSES,
   ],
   ['a single orderer does not', { handover: 3, nodes: [...witnesses, node('peer', OTHER)] }, halt('peer')],
   [
@@ -171,22 +186,22 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ],
   ['an orderer of a later recovery halts this one', { hasStarted: true, nodes: [node('orderer', REPLACED)] }, halt('orderer')],
   ['so does a peer of its own', { hasStarted: true, nodes: [node('peer', REPLACED, true)] }, halt('peer')],
-  ["another organization's peer does not", { hasStarted: true, nodes: [node('peer', REPLACED)] }, ORDER],
+  ["another organization's peer does not", { hasStarted: true, nodes: [node('peer', REPLACED)] }, NO_LOSS],
   [
     'nor does an orderer that is recovering',
     { hasStarted: true, nodes: [node('orderer', { ...REPLACED, isIntact: false })] },
-    ORDER,
+    NO_LOSS,
   ],
-  ['nor a chain of an earlier recovery', { hasStarted: true, nodes: [node('orderer', OTHER)] }, ORDER],
+  ['nor a chain of an earlier recovery', { hasStarted: true, nodes: [node('orderer', OTHER)] }, NO_LOSS],
   [
     'a consenter that is ahead stops no other',
     { hasStarted: true, nodes: [node('consenter', { kind: 'ahead', isPruned: false })] },
-    ORDER,
+    NO_LOSS,
   ],
   [
     'a peer that agrees outweighs a pruned one after the start',
     { hasStarted: true, nodes: [node('peer', { kind: 'ahead', isPruned: true }), node('peer', INTACT)] },
-    ORDER,
+    NO_LOSS,
   ],
 ]
 
@@ -229,7 +244,7 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
   it.each([
     ['if (evidence.hasStarted) return', 'if (false) return'],
     ["evidence.imported === 'fabric-active'", 'false'],
-    ['if (!asksOthers(evidence))', 'if (false)'],
+    ['if (!asksOthers(evidence)) return', 'if (false) return'],
     ['cause !== undefined || height === 1 ||', 'height === 1 ||'],
     [' || height === 1 ||', ' ||'],
     ["height === 1 || ordering.kind === 'sole'", 'height === 1'],
@@ -256,9 +271,12 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['hasHeardAll || !needsAll', '!needsAll'],
     [' && hasWitnesses(evidence)', ''],
     ["cause === 'requested' || ", ''],
-    ["cause === 'restored' && ordering.kind === 'follower'", 'false'],
+    ["cause !== 'empty' && ordering.kind === 'follower'", 'false'],
+    ["cause === 'copied' && ordering.kind === 'crash'", 'false'],
+    ['others / 2', 'others / 2 - 1'],
+    ["height > 1 || cause === 'copied'", 'height > 1'],
     ["'agrees' && shown.isIntact", "'agrees'"],
-    ["role === 'consenter'", 'true'],
+    ["=> role === 'consenter'", '=> true'],
     // The rule of release 0.4 for an orderer that has lost its disk.
     ['ordering.faults + ordering.consenters - ordering.quorum', 'ordering.faults'],
     ['ordering.faults + ordering.consenters', 'ordering.consenters'],
@@ -304,9 +322,9 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['? handover : handover + 1', '? handover : handover'],
     ['? handover : handover + 1', '? 0 : handover + 1'],
     ['height > evidence.handover + 1', 'height > 1'],
-    ['handover + 1) return PROVISIONAL', 'handover + 1) return ORDER'],
-    ['? PROVISIONAL : undefined', '? ORDER : undefined'],
-    ['? PROVISIONAL : undefined', "? (ordering.kind === 'byzantine' ? ORDER : PROVISIONAL) : undefined"],
+    ["ground === 'external-log' || ", ''],
+    [" || ground === 'witnesses'", ''],
+    ["? 'witnesses' : undefined", "? (ordering.kind === 'byzantine' ? 'all-heard' : 'witnesses') : undefined"],
   ])('%s becomes %j, around a migration', (find, replace) => {
     expect(() => exploreAll(rulesWith(find, replace))).toThrow('a block can be decided again')
   })

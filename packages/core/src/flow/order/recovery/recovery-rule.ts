@@ -36,10 +36,10 @@ export type Ordering =
 /** All that an orderer knows when it asks whether it may order. Heights count blocks, so a chain with only the genesis block has height 1. */
 export interface Evidence {
   /**
-   * Why it may have lost blocks: it has started with an `empty` ledger, was `restored` from a backup, or an operator has `requested` a
-   * recovery. Undefined if it knows of no loss.
+   * Why it may have lost blocks: it has started with an `empty` ledger, was `restored` from a backup, runs from a `copied` folder
+   * of unknown age, or an operator has `requested` a recovery. Undefined if it knows of no loss.
    */
-  readonly cause: 'empty' | 'restored' | 'requested' | undefined
+  readonly cause: 'empty' | 'restored' | 'copied' | 'requested' | undefined
   /** Its height, including the blocks that it has fetched by now. */
   readonly height: number
   readonly ordering: Ordering
@@ -52,12 +52,13 @@ export interface Evidence {
   readonly nodes: readonly OtherNode[]
   /** Which peers may have blocks: Heddle's, also those of Fabric, which give no blocks to orderers, or none, as in a test of a plugin. */
   readonly peers: 'heddle' | 'fabric' | 'none'
-  /** Whether a peer that is not given up has claimed a greater height, without proof. That spoils ground 3 below, but not ground 4. */
+  /** Whether a peer that is not given up has claimed a greater height, without proof. That spoils the ground `all-heard` only. */
   readonly hasClaim: boolean
   /** The greatest height of any peer, if the operator has stated it. */
   readonly statedHeight: number | undefined
-  /** Whether the operator has said that the channel is new, and whether its genesis block is less than a day old. */
+  /** Whether the operator has said that the channel is new. */
   readonly isCalledNew: boolean
+  /** Whether the last handover, or the genesis block, is less than a day old. */
   readonly isFirstDay: boolean
   /** Set while the chain is as it was imported from Fabric. It says whether Fabric's orderers run, or have ordered since the import. */
   readonly imported: 'fabric-stopped' | 'fabric-active' | undefined
@@ -70,12 +71,12 @@ export interface Evidence {
  */
 export type Need = 'stop-fabric' | 'pruned-blocks' | 'unreached-height' | 'claim' | 'fabric-peers' | 'no-peer' | 'all-empty'
 
-/**
- * `nodes` are those that have yet to answer or to supply their blocks. For `halt`, they have another chain from `block` on. If `order`
- * `isProvisional`, it holds only for the current plugin, and leaves a `Doubt`.
- */
+/** Why an orderer may order. It needs no more than `no-loss` unless it knows of one. `verdictOn` explains the others. */
+export type Ground = 'no-loss' | 'new-channel' | 'external-log' | 'all-heard' | 'witnesses'
+
+/** `nodes` are those that have yet to answer or to supply their blocks. For `halt`, they have another chain from `block` on. */
 export type Verdict =
-  | { readonly kind: 'order'; readonly isProvisional?: true }
+  | { readonly kind: 'order'; readonly ground: Ground }
   | { readonly kind: 'wait'; readonly nodes: readonly string[] }
   | { readonly kind: 'ask'; readonly nodes: readonly string[]; readonly need: Need }
   | { readonly kind: 'halt'; readonly nodes: readonly string[]; readonly block: number }
@@ -95,8 +96,10 @@ export interface Doubt {
 /** How far the clock of a correct orderer is expected to be ahead of another's. More only makes the other apply the rule again. */
 const MAX_CLOCK_SKEW_MS = 60_000
 
-const ORDER: Verdict = { kind: 'order' }
-const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
+/** On a busy channel, every round of questions finds a further block. After this many, an orderer no longer insists on one that does not. */
+const MAX_BUSY_ROUNDS = 3
+
+export const NO_LOSS: Verdict = { kind: 'order', ground: 'no-loss' }
 
 /**
  * Says whether an orderer may order. The caller asks the nodes of the verdict, fetches what they prove, and calls this again.
@@ -106,40 +109,112 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  *
  * **The rule.** An orderer that knows of a loss first fetches every block that a node has proved, and halts if it meets two chains. It then
  * needs one of four grounds to believe that no surviving correct node has a further block:
- * 1. The channel is new, as the operator says. There is no further block.
- * 2. An external log has all blocks. The plugin refuses a log that lacks the chain's last block, so the chain must have one from that log.
- * 3. Every node has answered, is given up, or is a peer whose height the operator has stated. See `needsHeight` for peers that it cannot ask.
- * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
+ * - `new-channel`: The channel is new, as the operator says. There is no further block.
+ * - `external-log`: A log has all blocks. The plugin refuses one that lacks the chain's last block, so the chain must have one from it.
+ * - `all-heard`: Every node has answered, is given up, or is a peer whose height the operator has stated. See also `needsHeight`.
+ * - `witnesses`: Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
  *
- * Grounds 2 and 4 leave it to the plugin to find further blocks: even BFT's witnesses may have signed one that they have not stored. Those
+ * A log and witnesses leave it to the plugin to find further blocks: even BFT's witnesses may have signed one that they have not stored. Those
  * blocks may end in a handover to another plugin, under which this orderer has ordered before its loss. So these verdicts are provisional;
  * see `isLossRenewed`.
  *
  * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
  * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
- * For ground 3 the caller has asked the nodes together, and none has lost blocks meanwhile that it had passed to one that had answered.
+ * For `all-heard` the caller has asked the nodes together, and none has lost blocks meanwhile that it had passed to one that had answered.
  * The rule guards blocks, and the plugin must make up for forgotten votes.
  *
- * **What it cannot see.** An orderer whose folder was replaced by an old copy knows of no loss; `afterStart` catches only some of those.
- * Ground 3 misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
+ * **What it cannot see.** An orderer whose disk was rolled back to a snapshot knows of no loss; `afterStart` catches only some of those.
+ * `all-heard` misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
  * An old handover passes for new if its time seems to lie between this orderer's start and the present, by a wrong clock or a lie.
  */
 export function verdictOn(evidence: Evidence): Verdict {
   if (evidence.hasStarted) return afterStart(evidence)
   if (evidence.imported === 'fabric-active') return { kind: 'ask', nodes: [], need: 'stop-fabric' }
-  if (!asksOthers(evidence)) return ORDER
+  if (!asksOthers(evidence)) return NO_LOSS
   const open = evidence.nodes.filter(({ isGivenUp, shown }) => !isGivenUp && shown.kind !== 'agrees')
   // An orderer that has lost nothing goes on, or a member could stop it with the key of a former orderer.
   const halt = evidence.cause && haltFor(open.filter(({ shown }) => isConflict(shown, evidence)))
   if (halt !== undefined) return halt
   const isFetching = open.some(({ shown }) => shown.kind === 'unasked' || shown.kind === 'ahead')
-  const order = isFetching ? undefined : orderOnGrounds(evidence, open)
-  if (order !== undefined) return order
+  const ground = isFetching ? undefined : groundOf(evidence, open)
+  if (ground !== undefined) return { kind: 'order', ground }
   const nodes = namesOf(open)
   if (open.some(({ shown }) => 'isPruned' in shown && shown.isPruned)) return { kind: 'ask', nodes, need: 'pruned-blocks' }
   const mayAnswer = isFetching || evidence.cause === undefined || !open.every(isPeer)
   const need = mayAnswer ? undefined : needsHeight(evidence, open)
   return need === undefined ? { kind: 'wait', nodes } : { kind: 'ask', nodes, need }
+}
+
+/** Whether a ground holds only for the current plugin, and so leaves a `Doubt`. */
+export function isProvisional(ground: Ground): boolean {
+  return ground === 'external-log' || ground === 'witnesses'
+}
+
+/**
+ * Returns the nodes to ask next. None is left once an orderer may act on the verdict `order`.
+ *
+ * A node that is given up, or whose organization this chain has not admitted yet, may still have the longest chain. It is asked last, and
+ * only once if the rule is satisfied, so that it can neither delay nor outvote the others.
+ *
+ * @param unlisted the peers that are not among the nodes of the evidence
+ */
+export function nodesToAsk(
+  evidence: Evidence,
+  verdict: Verdict,
+  unlisted: readonly Pick<OtherNode, 'name' | 'shown'>[],
+): string[] {
+  if (!asksOthers(evidence) || evidence.imported === 'fabric-active') return []
+  const all = [...evidence.nodes, ...unlisted]
+  if (verdict.kind === 'order') return namesOf(all.filter((node) => node.shown.kind === 'unasked'))
+  const mayVouchLater = ({ shown }: OtherNode): boolean =>
+    shown.kind === 'agrees' && (!shown.isIntact || shown.last <= evidence.handover)
+  const open = verdict.nodes.length > 0 ? verdict.nodes : namesOf(all.filter(({ shown: { kind } }) => kind !== 'agrees'))
+  return [...open, ...namesOf(evidence.nodes.filter(mayVouchLater))]
+}
+
+/**
+ * Returns the nodes on whose word a final verdict rests, unless they have just given it together. One that agreed earlier may since have got
+ * blocks from another, which has lost them before it answered.
+ *
+ * @param askedTogether the nodes of the last round, unless blocks were fetched after it
+ * @param busyRounds how many such confirmations have found a further block
+ */
+export function nodesToConfirm(
+  { nodes }: Evidence,
+  ground: Ground,
+  askedTogether: readonly string[],
+  busyRounds: number,
+): string[] {
+  if (ground === 'no-loss' || isProvisional(ground) || busyRounds >= MAX_BUSY_ROUNDS) return []
+  const agreeing = namesOf(nodes.filter((node) => node.shown.kind === 'agrees' && node.isGivenUp === false))
+  return agreeing.some((name) => !askedTogether.includes(name)) ? agreeing : []
+}
+
+/** Whether a sole orderer that seemed new has fetched all that is proved, and found blocks that only it can have made. It was restored then. */
+export function hasFetchedOwnBlocks({ cause, ordering, nodes, height, handover }: Evidence): boolean {
+  const isDone = nodes.every(({ shown: { kind } }) => kind !== 'unasked' && kind !== 'ahead')
+  return cause === 'empty' && ordering.kind === 'sole' && isDone && height - 1 > handover
+}
+
+/**
+ * Whether an orderer whose folder may be a copy counts as restored. A folder that was only moved has all votes, and discarding them on
+ * every consenter would leave none to learn from. So it takes a block that the copy lacked.
+ *
+ * @param copiedHeight the height that the votes in the folder are known to belong to. It is 0 if they were copied without the blocks.
+ */
+export function isLossShown(copiedHeight: number | undefined, height: number): boolean {
+  return copiedHeight !== undefined && height > copiedHeight
+}
+
+/**
+ * Whether a recovery ends with the verdict `order`, because the plugin has no votes to make up for. A follower has forgotten none in any
+ * later epoch, since it has the newest chain.
+ */
+export function endsWithVerdict(
+  { cause, ordering: { kind } }: Pick<Evidence, 'cause' | 'ordering'>,
+  mayLackVotes: boolean,
+): boolean {
+  return kind === 'follower' || kind === 'log' || (cause === 'copied' && !mayLackVotes)
 }
 
 /**
@@ -175,22 +250,22 @@ export function asksOthers({ cause, height, ordering }: Pick<Evidence, 'cause' |
 }
 
 /** @param open the nodes that are not given up and have not agreed. None of them has proved a block. */
-function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict | undefined {
+function groundOf(evidence: Evidence, open: readonly OtherNode[]): Ground | undefined {
   const { cause, height, ordering, nodes, statedHeight } = evidence
   // A follower cannot begin a channel. If the orderers that it knows are gone, the peers may have a handover to a plugin that it runs.
   const needsPeers = ordering.kind === 'follower' && open.length > 0
   if (cause === undefined)
-    return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees') ? ORDER : undefined
-  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return ORDER
-  if (ordering.kind === 'log' && height > evidence.handover + 1) return PROVISIONAL
+    return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees') ? 'no-loss' : undefined
+  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return 'new-channel'
+  if (ordering.kind === 'log' && height > evidence.handover + 1) return 'external-log'
   if (height < (statedHeight ?? 0)) return undefined
   // The blocks of Fabric's stopped orderers bound those of its peers, as a stated height does.
   const arePeersCovered = statedHeight !== undefined || evidence.imported !== undefined
   const hasHeardAll = open.every((node) => arePeersCovered && isPeer(node))
-  if (hasHeardAll && needsHeight(evidence, open) === undefined) return ORDER
-  // A request makes intact consenters forget their votes too, and a restored follower may get a vote at the next handover.
-  const needsAll = cause === 'requested' || (cause === 'restored' && ordering.kind === 'follower')
-  return (hasHeardAll || !needsAll) && hasWitnesses(evidence) ? PROVISIONAL : undefined
+  if (hasHeardAll && needsHeight(evidence, open) === undefined) return 'all-heard'
+  // A request makes intact consenters forget their votes too, and a restored or copied follower may get a vote at the next handover.
+  const needsAll = cause === 'requested' || (cause !== 'empty' && ordering.kind === 'follower')
+  return (hasHeardAll || !needsAll) && hasWitnesses(evidence) ? 'witnesses' : undefined
 }
 
 /**
@@ -199,17 +274,19 @@ function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict
  * Under BFT, one of them must be correct and among the signers of any further block. Up to `faults` of them lie, and all but a `quorum` may
  * have missed that block, so it takes more than both together. Under crash faults one is enough even if it is behind. It keeps the plugin
  * from taking the channel for new, and the plugin lets no consenter vote that has lost its votes before it has learned from the others what
- * they have decided.
+ * they have decided. A copy keeps its votes, however, so there the witnesses must include a member of every majority.
  *
  * Without BFT, only a block of the current plugin shows that a witness has any state of it, or that an external log is the right one. A node
  * that lacks even the handover cannot tell yet whether it has lost anything.
  */
-function hasWitnesses({ ordering, nodes, handover }: Evidence): boolean {
+function hasWitnesses({ cause, ordering, nodes, handover }: Evidence): boolean {
   const needed = ordering.kind === 'byzantine' || ordering.kind === 'follower' ? handover : handover + 1
   const vouches = ({ shown }: OtherNode): boolean => shown.kind === 'agrees' && shown.isIntact && shown.last >= needed
   const intact = nodes.filter((node) => !isPeer(node) && vouches(node))
   const consenters = intact.filter(({ role }) => role === 'consenter').length
   if (ordering.kind === 'byzantine') return consenters > ordering.faults + ordering.consenters - ordering.quorum
+  const others = nodes.filter((node) => node.role === 'consenter').length
+  if (cause === 'copied' && ordering.kind === 'crash') return consenters > others / 2
   return ordering.kind === 'follower' ? intact.length > 0 : ordering.kind !== 'sole' && consenters > 0
 }
 
@@ -223,7 +300,8 @@ function needsHeight(evidence: Evidence, open: readonly OtherNode[]): Need | und
   if (peers === 'none' || open.length > 0) return undefined
   if (!nodes.some((node) => isPeer(node) && node.shown.kind === 'agrees')) return 'no-peer'
   // A member that was admitted later may have the chain, and cannot connect to an orderer that has only the genesis block.
-  return height > 1 || (cause === 'empty' && evidence.isFirstDay) ? undefined : 'all-empty'
+  // A copy still has its ledger, so it has no more reason to suspect that than at any other height.
+  return height > 1 || cause === 'copied' || (cause === 'empty' && evidence.isFirstDay) ? undefined : 'all-empty'
 }
 
 /**
@@ -242,7 +320,7 @@ function afterStart({ ordering, nodes }: Evidence): Verdict {
   if (ahead.some(({ shown }) => shown.kind === 'ahead' && !shown.isPruned)) return { kind: 'wait', nodes: namesOf(ahead) }
   // A pruned peer may have an abandoned chain, so any other that agrees outweighs it.
   const isOutweighed = ahead.length === 0 || heard.some(({ shown }) => shown.kind === 'agrees')
-  return isOutweighed ? ORDER : { kind: 'ask', nodes: namesOf(ahead), need: 'pruned-blocks' }
+  return isOutweighed ? NO_LOSS : { kind: 'ask', nodes: namesOf(ahead), need: 'pruned-blocks' }
 }
 
 /**
@@ -262,6 +340,6 @@ function isPeer({ role }: OtherNode): boolean {
   return role === 'peer'
 }
 
-function namesOf(nodes: readonly OtherNode[]): string[] {
+function namesOf(nodes: readonly Pick<OtherNode, 'name'>[]): string[] {
   return nodes.map(({ name }) => name)
 }

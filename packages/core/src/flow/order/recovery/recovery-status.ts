@@ -4,8 +4,8 @@ import type { Evidence, Need, Verdict } from './recovery-rule.ts'
 
 /** Why an orderer does not trust its own chain yet, and the verdict of the recovery rule. Nodes of 0.4 report the same fields. */
 export interface RecoveryStatus {
-  /** `requested`: an operator has run `heddle channel recover`. Otherwise the orderer was `restored`, or has started with an `empty` ledger. */
-  readonly cause: 'requested' | 'restored' | 'empty'
+  /** `requested`: an operator has run `heddle channel recover`. Otherwise the orderer was `restored`, runs from a `copied` folder, or has started with an `empty` ledger. */
+  readonly cause: 'requested' | 'restored' | 'copied' | 'empty'
   /** The nodes that the operator has given up. */
   readonly lost: readonly string[]
   /** The nodes that have yet to show their chains. It is empty once only the ordering plugin waits, for example for the other consenters. */
@@ -40,7 +40,7 @@ export function reportOf(verdict: Verdict): Pick<RecoveryStatus, 'waitingFor' | 
 /** Says what an orderer waits for. Only a view of all nodes can tell a loss from a partition, so the commands are left to the status. */
 export function describeWait(
   verdict: Extract<Verdict, { kind: 'wait' | 'ask' }>,
-  { height, statedHeight }: Evidence,
+  { cause, height, statedHeight }: Evidence,
   { findings }: ChainSurvey,
   { claim, importProblem }: Pick<RecoveryStatus, 'claim'> & { readonly importProblem: string | undefined },
 ): string {
@@ -54,7 +54,8 @@ export function describeWait(
     if (finding.kind !== 'silent' || finding.isDisputed) return `${node}, which claims another chain`
     return `${node}, which ${finding.isPruned ? 'starts at a snapshot of a later block' : 'does not answer'}`
   })
-  const waiting = `this orderer is recovering at block ${height - 1}, and waits for ${waits.join('; ') || 'other nodes'}`
+  const state = cause === 'copied' ? 'runs from a copy of its folder, is' : 'is recovering'
+  const waiting = `this orderer ${state} at block ${height - 1}, and waits for ${waits.join('; ') || 'other nodes'}`
   if (need === 'pruned-blocks') return `${waiting}; start a node that has the pruned blocks, or restore a newer backup`
   const reasons: Record<Exclude<Need, 'stop-fabric' | 'pruned-blocks'>, string> = {
     'unreached-height': `it was told that a peer has ${statedHeight} blocks`,

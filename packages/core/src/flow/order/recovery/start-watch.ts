@@ -1,7 +1,7 @@
 import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '@heddle/api/internal/ordering/limits'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { ChainSurvey, type ChainSurveyDeps } from './chain-survey.ts'
-import { type Evidence, type Verdict, verdictOn } from './recovery-rule.ts'
+import { type Evidence, NO_LOSS, type Verdict, verdictOn } from './recovery-rule.ts'
 import { diverged } from './recovery-status.ts'
 
 export interface StartWatchDeps extends ChainSurveyDeps {
@@ -14,7 +14,7 @@ export interface StartWatchDeps extends ChainSurveyDeps {
 
 /** Applies the recovery rule in the background, from the start of a plugin until the chain grows. */
 export class StartWatch {
-  verdict: Verdict = { kind: 'order' }
+  verdict: Verdict = NO_LOSS
   private readonly survey: ChainSurvey
   private readonly tip: number
   private readonly askedPeers = new Set<string>()
