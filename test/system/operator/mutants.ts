@@ -42,7 +42,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     name: 'recovery: an orderer does not wait for peers that are down',
     file: recovery,
     find: 'if (height < (statedHeight ?? 0)) return undefined',
-    replace: 'if (open.every(isPeer)) return ORDER',
+    replace: "if (open.every(isPeer)) return 'all-heard'",
     isExposedBy: (plan) =>
       plan.ordering !== 'raft' && startsWith(['loseOrderers'], { isRecovered: true, arePeersDown: true })(plan),
   },

@@ -10,6 +10,7 @@ import { witnessKey } from '@heddle/storage/internal/level/witness'
 import { ClassicLevel } from 'classic-level'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
+import { snapshotFolder } from '../support/network/snapshot-folder.fixture.ts'
 
 const PEER = 'peer0.org1'
 
@@ -84,10 +85,10 @@ describe('a corrupt data folder', () => {
     expect(bad).toBeGreaterThan(0)
   })
 
-  it('does not fork the chain if the only orderer is restored from an older backup, and a peer has the missing blocks', async () => {
+  it('does not fork the chain if the only orderer is rolled back to a snapshot of its disk, and a peer has the missing blocks', async () => {
     await (await open()).stop()
     const orderer = join(folder, 'nodes/orderer0.orderer')
-    await cp(orderer, `${orderer}-old`, { recursive: true })
+    await snapshotFolder(orderer, `${orderer}-old`)
     const height = await write(folder)
     await rm(orderer, { recursive: true })
     await rename(`${orderer}-old`, orderer)

@@ -82,15 +82,21 @@ async function backUp(folder: string, node: string) {
 const PRIVATE_FILE = /peer0.*\/\d+\.private$/
 
 describe.each(Object.entries(DAMAGE))('a committed file with %s', (_, change) => {
-  it.each([
-    ['a Raft log', 'raft', /orderer0.*\/log-\d+$/, 'RAFT_LOG_CORRUPT'],
-    ['an embedded log', 'kafka', /\/log-\d+$/, 'LOG_CORRUPT'],
-    ['BFT votes', 'bft', /orderer0.*\/votes-\d+$/, 'BFT_VOTE_LOG_CORRUPT'],
-  ])('is reported and left unchanged: %s', async (_name, ordering, pattern, code) => {
-    const folder = await copyOf(ordering)
-    const isUnchanged = await damage(folder, pattern, change)
-    await expect(use(folder, ordering)).rejects.toMatchObject({ code })
+  it('is reported and left unchanged: an embedded log', async () => {
+    const folder = await copyOf('kafka')
+    const isUnchanged = await damage(folder, /\/log-\d+$/, change)
+    await expect(use(folder, 'kafka')).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
     await isUnchanged()
+  })
+
+  it.each([
+    ['a Raft log', 'raft', /orderer0.*\/log-\d+$/],
+    ['BFT votes', 'bft', /orderer0.*\/votes-\d+$/],
+  ])('is set aside: %s', async (_name, ordering, pattern) => {
+    const folder = await copyOf(ordering)
+    await damage(folder, pattern, change)
+    await using network = await createNetwork(definition(folder, ordering))
+    await vi.waitFor(() => readdir(join(folder, 'nodes', network.orderer(ORDERER).name, 'set-aside', `_${ordering}`)), WAIT)
   })
 
   it.each([

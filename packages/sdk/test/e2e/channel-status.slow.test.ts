@@ -1,4 +1,4 @@
-import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { EnvelopeView } from '@heddle/api/ledger'
@@ -8,6 +8,7 @@ import { recoverChannel } from '@heddle/sdk/admin'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { member, payloadOf, signedEnvelope } from '../bad-input/bad-input.fixture.ts'
 import { asset } from '../support/network/asset.fixture.ts'
+import { snapshotFolder } from '../support/network/snapshot-folder.fixture.ts'
 
 const ORDERER = 'orderer0.orderer'
 const PEER = 'peer0.org1'
@@ -48,7 +49,7 @@ it('reports a fork with its first block everywhere, and the remedy repairs it', 
   const { height } = network.channel('main')
   const orderer = network.orderer(ORDERER)
   await orderer.stop()
-  await cp(nodeFolder(ORDERER), join(folder, 'copy'), { recursive: true })
+  await snapshotFolder(nodeFolder(ORDERER), join(folder, 'copy'))
   await orderer.start()
   for (const key of ['d', 'e', 'f', 'g']) await put(key)
   await network.channel('main').synchronize()
@@ -57,7 +58,7 @@ it('reports a fork with its first block everywhere, and the remedy repairs it', 
   const startOldCopy = async (work: () => Promise<unknown>): Promise<void> => {
     for (const node of [...network.peers, orderer]) await node.stop()
     await rm(nodeFolder(ORDERER), { recursive: true })
-    await cp(join(folder, 'copy'), nodeFolder(ORDERER), { recursive: true })
+    await snapshotFolder(join(folder, 'copy'), nodeFolder(ORDERER))
     await orderer.start()
     await work()
     for (const peer of network.peers) await peer.start()
@@ -96,7 +97,7 @@ it('reports a fork on a peer that has pruned the block at which the chains part'
   await start()
   const orderer = network.orderer(ORDERER)
   await orderer.stop()
-  await cp(nodeFolder(ORDERER), join(folder, 'copy'), { recursive: true })
+  await snapshotFolder(nodeFolder(ORDERER), join(folder, 'copy'))
   await orderer.start()
   for (const key of ['d', 'e', 'f']) await put(key)
   await network.channel('main').synchronize()
@@ -110,7 +111,7 @@ it('reports a fork on a peer that has pruned the block at which the chains part'
 
   for (const node of [...network.peers, orderer]) await node.stop()
   await rm(nodeFolder(ORDERER), { recursive: true })
-  await cp(join(folder, 'copy'), nodeFolder(ORDERER), { recursive: true })
+  await snapshotFolder(join(folder, 'copy'), nodeFolder(ORDERER))
   await orderer.start()
   for (const orphan of orphans) await orderer.api.broadcast('main', orphan)
   await network.peer(PEER).start()
@@ -132,7 +133,7 @@ it('compares a peer that has nothing but a snapshot, which may be of an abandone
     for (const { name } of nodes) await work(name)
     for (const node of nodes.toReversed()) await node.start()
   }
-  await whileStopped((name) => cp(nodeFolder(name), join(folder, 'copy', name), { recursive: true }))
+  await whileStopped((name) => snapshotFolder(nodeFolder(name), join(folder, 'copy', name)))
   await put('abandoned')
   await network.channel('main').synchronize()
   const snapshot = await network.peer(PEER).snapshots('main').create()
@@ -143,7 +144,7 @@ it('compares a peer that has nothing but a snapshot, which may be of an abandone
   await late.stop()
   await whileStopped(async (name) => {
     await rm(nodeFolder(name), { recursive: true })
-    await cp(join(folder, 'copy', name), nodeFolder(name), { recursive: true })
+    await snapshotFolder(join(folder, 'copy', name), nodeFolder(name))
   })
   await put('kept')
   await late.start()

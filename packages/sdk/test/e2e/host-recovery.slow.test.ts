@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { HeaderType, SeekInfo } from '@heddle/api/model'
@@ -9,6 +9,7 @@ import { backUpNode, recoverChannel, restoreNode } from '@heddle/sdk/admin'
 import { signedEnvelope } from '@heddle/sdk/host'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
+import { snapshotFolder } from '../support/network/snapshot-folder.fixture.ts'
 import { componentsOf } from '../support/network-components.ts'
 
 const PEER = 'peer0.org1'
@@ -66,7 +67,6 @@ describe('orderers that have lost their disks', () => {
   it.each([
     ['solo', 1],
     ['raft', 1],
-    ['bft', 4],
   ])('continue the chain of the peers without a command: %s with %i', async (ordering, count) => {
     await start(ordering, count)
     await loseDisks()
@@ -74,12 +74,15 @@ describe('orderers that have lost their disks', () => {
     await expectToContinue()
   })
 
-  it('order nothing under Raft until the operator confirms that no other copy exists', async () => {
-    await start('raft', 3)
+  it.each([
+    ['raft', 3, 'there is no leader'],
+    ['bft', 4, 'has lost blocks or votes'],
+  ])('order nothing under %s until the operator confirms that no other copy exists', async (ordering, count, reason) => {
+    await start(ordering, count)
     const { height } = network.channel('main')
     await loseDisks()
     await startOrderers()
-    await expect.poll(() => statusOf()).toMatchObject({ height, notReadyReason: 'there is no leader' })
+    await expect.poll(() => statusOf()).toMatchObject({ height, notReadyReason: expect.stringContaining(reason) })
     await Promise.all(network.orderers.map((orderer) => orderer.stop()))
     await recover()
     await startOrderers()
@@ -108,7 +111,6 @@ describe('an emptied orderer', () => {
   it.each([
     ['solo', 1],
     ['raft', 1],
-    ['bft', 4],
   ])('takes neither silence nor another empty node for agreement, also after a restart: %s with %i', async (ordering, count) => {
     await start(ordering, count)
     await stopPeers()
@@ -204,12 +206,12 @@ describe('an emptied orderer', () => {
   })
 
   it.each([false, true])(
-    'declines all envelopes once a peer has proved that old copies of a majority were put back; pruned: %s',
+    'declines all envelopes once a peer has proved that the disks of a majority were rolled back; pruned: %s',
     async (isPruned) => {
       await start('raft', 3)
       const stale = network.orderers.slice(0, 2)
       await stopOrderers()
-      for (const { name } of stale) await cp(nodeFolder(name), join(folder, name), { recursive: true })
+      for (const { name } of stale) await snapshotFolder(nodeFolder(name), join(folder, name))
       await startOrderers()
       const { blockNumber } = await put('later').then(() => network.channel('main').setBatchTimeout(123))
       await network.channel('main').synchronize()
@@ -221,7 +223,7 @@ describe('an emptied orderer', () => {
       await stopOrderers()
       for (const { name } of stale) {
         await rm(nodeFolder(name), { recursive: true })
-        await cp(join(folder, name), nodeFolder(name), { recursive: true })
+        await snapshotFolder(join(folder, name), nodeFolder(name))
       }
       await Promise.all(stale.map((orderer) => orderer.start()))
       for (const orderer of stale) {
@@ -555,16 +557,16 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
   })
 })
 
-it('makes a sole orderer wait for every peer once it knows that an old copy of its folder was put back', async () => {
+it('makes a sole orderer wait for every peer once it knows that its disk was rolled back', async () => {
   await start('solo', 1)
   await network.orderer(FIRST).stop()
-  await cp(nodeFolder(FIRST), join(folder, 'copy'), { recursive: true })
+  await snapshotFolder(nodeFolder(FIRST), join(folder, 'copy'))
   await startOrderers()
   await put('d')
   await network.channel('main').synchronize()
   await network.peer('peer1.org1').stop()
   await loseDisks()
-  await cp(join(folder, 'copy'), nodeFolder(FIRST), { recursive: true })
+  await snapshotFolder(join(folder, 'copy'), nodeFolder(FIRST))
   await startOrderers()
   await expect.poll(() => statusOf().notReadyReason).toMatch(/waits for peer1\.org1, which does not answer; start them/)
   await network.peer('peer1.org1').start()
@@ -575,7 +577,7 @@ it.each(['solo', 'raft'])('stops a diverged %s orderer, and repairs it by settin
   await start(ordering, 1)
   const { height } = network.channel('main')
   await network.orderer(FIRST).stop()
-  await cp(nodeFolder(FIRST), join(folder, 'copy'), { recursive: true })
+  await snapshotFolder(nodeFolder(FIRST), join(folder, 'copy'))
   await startOrderers()
   for (const key of ['d', 'e']) await put(key)
   await network.channel('main').synchronize()
@@ -584,7 +586,7 @@ it.each(['solo', 'raft'])('stops a diverged %s orderer, and repairs it by settin
   // The old copy starts while no peer can tell it better, and orders another block.
   for (const peer of network.peers) await peer.stop()
   await loseDisks()
-  await cp(join(folder, 'copy'), nodeFolder(FIRST), { recursive: true })
+  await snapshotFolder(join(folder, 'copy'), nodeFolder(FIRST))
   await startOrderers()
   await expect.poll(() => statusOf().notReadyReason).toBeUndefined()
   await network.orderer(FIRST).api.broadcast('main', orphan)

@@ -1,7 +1,14 @@
 // Small worlds in which the true chain is known. In each, all correct orderers apply the recovery rule, and an operator follows its verdicts.
 
 import { bftQuorum } from '@heddle/api/internal/channel/consenters'
-import type { Evidence, Ordering, OtherNode, Shown, Verdict } from '../../../src/flow/order/recovery/recovery-rule.ts'
+import {
+  type Evidence,
+  isProvisional,
+  type Ordering,
+  type OtherNode,
+  type Shown,
+  type Verdict,
+} from '../../../src/flow/order/recovery/recovery-rule.ts'
 
 export type Rule = (evidence: Evidence) => Verdict
 
@@ -261,7 +268,8 @@ class Play {
 
   private shownTo(self: Node, node: Node): Shown {
     if (node.reach !== undefined || node.lie === 'mute') return SILENT
-    const isIntact = node.cause === undefined
+    // After a provisional verdict, an orderer vouches for nothing until a block is added, and these worlds end before that.
+    const isIntact = node.cause === undefined && !(node.verdict?.kind === 'order' && isProvisional(node.verdict.ground))
     if (node.lie === 'hides') return { kind: 'agrees', last: self.height - 1, isIntact }
     if (node.isForked !== self.isForked && Math.min(node.height, self.height) > OLD)
       return { kind: 'contradicts', block: OLD, isIntact }
