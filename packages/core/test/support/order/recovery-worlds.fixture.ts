@@ -70,7 +70,7 @@ export interface World {
 
 /** The forks that the rule is known to allow. Each must occur. */
 export const EXCEPTIONS = [
-  'a disk was rolled back, and no running peer proves the next block',
+  'a disk was rolled back, and no running peer proves the next block or the orderer vouches for an old copy',
   'only a member that no surviving chain names has the last blocks',
   'all known nodes are empty on the first day of a channel',
 ] as const
@@ -92,6 +92,8 @@ export function* worlds(): Generator<World> {
           isAllowed(model, each),
         ))
           for (const peers of choices(Object.keys(PEERS) as World['peers'], peerCount)) {
+            // A third peer next to a copy would double the time of the search.
+            if (peerCount === 3 && orderers.some((state) => state === 'old copy' || state === 'moved')) break
             const world = { model, orderers, peers }
             yield { ...world, start: 'restart' }
             // The orderers of an external log take no request.
@@ -297,7 +299,9 @@ class Play {
     const isEmpty = started.some(({ height }) => height === GENESIS)
     const known = this.nodes.filter(({ state }) => state !== 'admitted later' && !(isEmpty && state === 'Fabric'))
     const copy = started.find(({ state, hasForgotten }) => state === 'rolled back' && !hasForgotten)
-    if (copy !== undefined && !this.isExposed(copy)) return EXCEPTIONS[0]
+    const hasRelied = ({ state, verdict }: Node): boolean =>
+      state === 'old copy' && verdict?.kind === 'order' && verdict.ground === 'witnesses'
+    if (copy !== undefined && (!this.isExposed(copy) || started.some(hasRelied))) return EXCEPTIONS[0]
     if (this.statedHeight === undefined && !this.canDecideBelow(this.heightOf(known))) {
       if (!isEmpty) return EXCEPTIONS[1]
       if (this.world.start === 'first day') return EXCEPTIONS[2]

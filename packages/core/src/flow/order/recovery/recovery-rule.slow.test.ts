@@ -12,7 +12,7 @@ import { EXCEPTIONS, play, type Rule, worlds } from '../../../../test/support/or
 import { type Evidence, type Ground, isLossRenewed, type OtherNode, type Shown, type Verdict } from './recovery-rule.ts'
 
 /** Guards against a change that leaves worlds out by mistake. */
-const WORLDS = 721_160
+const WORLDS = 927_626
 const MIGRATION_STATES = 847_679
 const SOURCE = stripTypeScriptTypes(readFileSync(new URL('recovery-rule.ts', import.meta.url), 'utf8'))
 
