@@ -23,6 +23,7 @@ describe('every rule has one home', () => {
     // One protects everything in a folder. The others accept only the names of LevelDB's files.
     expect(matching(unfiltered, /\breaddir(?:Sync)?\(/).sort()).toEqual([
       'sdk/ledger-tools/verify/stored-state.ts',
+      'sdk/nodes/copy-markers.ts',
       'storage/disk/private-folder.ts',
       'storage/level/open-database.ts',
       'storage/level/table-check.ts',

@@ -222,7 +222,7 @@ class Exploration {
     if (verdict.kind !== 'order') return []
     const lostBefore = this.world.date === 'true' ? HANDOVER_TIME : HANDOVER_TIME - 1
     const doubt = { handover, height, wasFollower, lostBefore, isRestored: this.world.loss === 'restored' }
-    return [this.interned({ ...self, isLost: false, doubt: this.rules.isProvisional(verdict.ground) && doubt })]
+    return [this.interned({ ...self, isLost: false, doubt: this.rules.isProvisional(verdict.ground) ? doubt : undefined })]
   }
 
   private causeOf(self: Orderer): Evidence['cause'] {

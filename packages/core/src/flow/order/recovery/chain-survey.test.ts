@@ -20,7 +20,7 @@ import {
   testGenesis,
   testOrderer,
 } from '../../../../test/support/order/ordering.fixture.ts'
-import type { RecoveryRecord } from './channel-recovery.ts'
+import type { RecoveryRecord } from './recovery-record.ts'
 
 const { identity } = plainSigner('OrdererMSP', 'orderer', 'orderer0')
 

@@ -243,7 +243,7 @@ it.each([
 describe('a planted mistake is found', { timeout: 0 }, () => {
   it.each([
     ['if (evidence.hasStarted) return', 'if (false) return'],
-    ["evidence.imported === 'fabric-active'", 'false'],
+    ["if (evidence.imported === 'fabric-active')", 'if (false)'],
     ['if (!asksOthers(evidence)) return', 'if (false) return'],
     ['cause !== undefined || height === 1 ||', 'height === 1 ||'],
     [' || height === 1 ||', ' ||'],
