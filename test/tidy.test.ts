@@ -20,7 +20,7 @@ describe('every rule has one home', () => {
   it('one function lists folders, so that foreign entries are ignored everywhere', () => {
     const listing = shippedBelow('storage', 'core', 'sdk/ledger-tools', 'sdk/network', 'sdk/nodes', 'sdk/governance')
     const unfiltered = listing.filter(({ code }) => !code.includes('isForeignEntry('))
-    // One protects everything in a folder. The others accept only the names of LevelDB's files.
+    // One protects everything in a folder. The others accept only the names of LevelDB's files or of markers.
     expect(matching(unfiltered, /\breaddir(?:Sync)?\(/).sort()).toEqual([
       'sdk/ledger-tools/verify/stored-state.ts',
       'sdk/nodes/copy-markers.ts',
