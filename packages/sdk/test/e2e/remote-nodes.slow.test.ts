@@ -22,6 +22,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { freeAddresses, startServing } from '../../../fabric/test/processes.fixture.ts'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
+import { snapshotFolder } from '../support/network/snapshot-folder.fixture.ts'
 
 let folder: string
 const running: Network[] = []
@@ -323,7 +324,7 @@ describe('a network whose nodes have addresses', () => {
     const contract = client.gateway('Org1').channel('main').contract('asset')
     await orderer!.stop()
     const [data, copy] = ['nodes/orderer0.orderer', 'copy'].map((path) => join(folder, path))
-    await cp(data!, copy!, { recursive: true })
+    await snapshotFolder(data!, copy!)
     const again = await start(config, ['orderer0.orderer'])
     for (const key of ['a', 'b', 'c']) await contract.submit('put', key, '1')
     // A peer that lacks these blocks would accept different ones from the restored orderer.
@@ -331,7 +332,7 @@ describe('a network whose nodes have addresses', () => {
     await Promise.all(peers.map((peer) => peer.reach('main', Math.max(...peers.map((each) => each.height('main'))))))
     await again.stop()
     await rm(data!, { recursive: true })
-    await cp(copy!, data!, { recursive: true })
+    await snapshotFolder(copy!, data!)
     // A running peer would give the orderer its blocks back.
     for (const each of peers) await each.stop()
     const old = await start(config, ['orderer0.orderer'])
