@@ -78,7 +78,7 @@ export class SharedTables {
     try {
       const tail = verifiedTail(end, (offset, length) => {
         const bytes = Buffer.allocUnsafe(length)
-        return bytes.subarray(0, readSync(fd, bytes, 0, length, offset))
+        return read(fd, bytes, offset)
       })
       if (tail === undefined) throw corruptTable(table)
       this.tails.set(table, { fd, start: tail, end, checksum: checksumOf(fd, tail, end) })
@@ -92,7 +92,16 @@ export class SharedTables {
 /** This is several times faster than verifying LevelDB's own checksums again. */
 function checksumOf(fd: number, start: number, end: number): number {
   let checksum = 0
-  for (let at = start; at < end; at += chunk.length)
-    checksum = crc32(chunk.subarray(0, readSync(fd, chunk, 0, Math.min(chunk.length, end - at), at)), checksum)
+  for (let at = start; at < end; at += chunk.length) checksum = crc32(read(fd, chunk.subarray(0, end - at), at), checksum)
   return checksum
+}
+
+/** Tries twice, because an error here has the whole store rebuilt. A bad sector fails each time. */
+function read(fd: number, into: Buffer, offset: number): Buffer {
+  const attempt = (): Buffer => into.subarray(0, readSync(fd, into, 0, into.length, offset))
+  try {
+    return attempt()
+  } catch {
+    return attempt()
+  }
 }
