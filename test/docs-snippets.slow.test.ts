@@ -59,7 +59,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/deploy-a-consortium.md': ['exchange/orders.ts', 'buyer/network.yaml'],
   [RECOVER]: ['verify.ts', 'restore-a-peer.ts'],
   [GOVERN]: ['sign-in-turn.ts'],
-  [SNAPSHOTS]: ['join-by-snapshot.ts'],
+  [SNAPSHOTS]: ['network.yaml', 'join-by-snapshot.ts'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.ts', 'rent.test.ts', 'invalid.ts', 'invariant.ts'],
   [CONTRACT]: ['custody.ts', 'call.ts', 'auctions.ts', 'search.ts', 'src/start.ts'],
@@ -96,7 +96,7 @@ function blocksOf(page: string): { language: string; title: string; code: string
 
 /** Returns the code blocks of a page. */
 const snippetsOf = (page: string) =>
-  blocksOf(page).filter(({ language, title }) => !['sh', 'text', 'mermaid'].includes(language) && title !== CONTINUED)
+  blocksOf(page).filter(({ language, title }) => !['sh', 'sql', 'text', 'mermaid'].includes(language) && title !== CONTINUED)
 
 async function output(page: string, ...args: string[]): Promise<string> {
   return (await run(process.execPath, args, { cwd: folderOf(page), maxBuffer: 1 << 24 })).stdout

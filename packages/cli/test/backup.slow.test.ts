@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { createWriteStream, existsSync } from 'node:fs'
 import { cp, mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -68,14 +69,16 @@ describe('a peer', () => {
     await site.write('kept')
     await site.network.stop()
     const inNode = (path: string): string => site.path('data/nodes', PEER, path)
-    const others = [`chaincodes/${'a'.repeat(64)}.tar.gz`, 'services/mirror@main.json', 'state-owner']
+    const content = 'unchanged'
+    const hash = createHash('sha256').update(content).digest('hex')
+    const others = [`chaincodes/${hash}.tar.gz`, 'services/mirror@main.json', 'state-owner']
     for (const folder of ['chaincodes', 'services', 'plugin-files']) await mkdir(inNode(folder), { recursive: true })
-    for (const path of others) await writeFile(inNode(path), path)
+    for (const path of others) await writeFile(inNode(path), content)
     expect(await site.heddle('backup', '--node', PEER, '-o', site.path(`${PEER}.tar`))).toMatchObject({
       notIncluded: ['plugin-files'],
     })
     await site.restore(PEER)
-    for (const path of others) expect(await readFile(inNode(path), 'utf8')).toBe(path)
+    for (const path of others) expect(await readFile(inNode(path), 'utf8')).toBe(content)
     await site.restart()
     expect([await site.read('pruned'), await site.read('kept')]).toEqual(['pruned, private pruned', 'kept, private kept'])
   })
