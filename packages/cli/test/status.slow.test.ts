@@ -150,7 +150,7 @@ it("does not answer a plain yes from an orderer's view", { timeout: 120_000 }, a
     .toMatch(/as seen by orderer.*^can commit: yes, but endorsement was not checked/ms)
 })
 
-it('reports a damaged block once it is read', { timeout: 120_000 }, async () => {
+it('reports a damaged block from when it is read until it is repaired', { timeout: 120_000 }, async () => {
   const peer = nodes.get('peer1.org1')!.peer('peer1.org1')
   const file = join(peer.ledgerPath('main')!, 'blocks', 'blocks-000000')
   const height = peer.height('main')
@@ -159,12 +159,16 @@ it('reports a damaged block once it is read', { timeout: 120_000 }, async () => 
   bytes[bytes.indexOf('MARKER')] = 0
   await writeFile(file, bytes)
   await peer.start()
+  const sources = [...ORDERERS.map((name) => nodes.get(name)!.orderer(name)), nodes.get('peer0.org1')!.peer('peer0.org1')]
+  for (const source of sources) await source.stop()
   await expect(peer.block('main', height - 2)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT' })
   await expectProblem('peer1.org1', 'block_damaged', /block is damaged/, /does not match its checksum/)
-  await expect.poll(states, EVENTUALLY).toMatchObject({ 'peer0.org1': null, 'peer1.org1': 'damaged block' })
+  await expect.poll(states, EVENTUALLY).toMatchObject({ 'peer1.org1': expect.stringContaining('damaged block') })
   const { status, out } = await heddle('blocks', 'list', '--peer', 'peer1.org1')
   expect(status).toBe(1)
   expect(out).toMatch(RegExp(`COMMAND_BLOCK_DAMAGED.*block ${height - 2} .*heddle verify`, 's'))
+  await Promise.all(sources.map((source) => source.start()))
+  await expect.poll(states, EVENTUALLY).toEqual(Object.fromEntries(NODES.map((name) => [name, null])))
 })
 
 it('asks the peer that --peer names, although its gateway rotates among the peers', { timeout: 120_000 }, async () => {
