@@ -1,6 +1,7 @@
 import { readFile, rm, stat, truncate } from 'node:fs/promises'
 import { Block, TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
+import { SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { BlockRepair } from '@heddle/core/internal/flow/scrub/block-repair'
 import { BlockReader } from '@heddle/storage/internal/block-store/block-reader'
 import { describe, expect, it, vi } from 'vitest'
@@ -214,6 +215,15 @@ describe('a node that cannot open its chain', () => {
     await site.put('a', 'the first value', 'the last value')
     await site.whileStopped(() => site.flipInBlock(PEER, mark))
     expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    await expectSound(site, PEER)
+  })
+
+  it('verifies although the pruned part of its first file is damaged', async () => {
+    const site = await Site.create({ blockStore: { use: 'files', options: { compress: false } } })
+    await site.put('a', 'pruned')
+    await site.prune(PEER)
+    await site.put('a', 'kept')
+    await site.whileStopped(() => overwrite(site.path(PEER, 'blocks', 'blocks-000000'), SEGMENT_HEADER_BYTES, Buffer.alloc(512)))
     await expectSound(site, PEER)
   })
 

@@ -46,6 +46,13 @@ const commands = {
     await records.node(name).start()
   },
 
+  async prune(name: string): Promise<void> {
+    await eventually(async () => {
+      const snapshots = network.peer(name).snapshots('main')
+      await snapshots.prune((await snapshots.create()).block)
+    })
+  },
+
   /** Returns the findings. The only step of an operator is the one that adopts corrected verdicts. */
   async scrub(name: string): Promise<readonly string[]> {
     const node = records.node(name)
@@ -73,12 +80,18 @@ const commands = {
       const [first, second] = await Promise.all(
         network.peers.map(async (peer) => {
           const asks = Array.from({ length: KEYS }, (_, i) =>
-            ['get', 'history', 'reveal'].map((name) => records.ask(peer.organization, name, `key ${i}`)),
+            ['get', 'reveal'].map((name) => records.ask(peer.organization, name, `key ${i}`)),
           )
           return [peer.commitHash('main'), await peer.contentHash('main'), await Promise.all(asks.flat())]
         }),
       )
       assert.deepEqual(first, second)
+      // The pruned peer has only the newest part of each history.
+      for (let i = 0; i < KEYS; i++) {
+        const histories = await Promise.all(network.peers.map((peer) => records.ask(peer.organization, 'history', `key ${i}`)))
+        const [part, whole] = histories.sort((a, b) => a.length - b.length)
+        assert.ok(whole!.startsWith(part!), `${part} is not the start of ${whole}`)
+      }
       const height = network.peers[0]!.height('main')
       await eventually(async () => assert.ok(network.orderers.every((orderer) => orderer.height('main')! >= height)))
     }),

@@ -4,7 +4,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir, readFile, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { seededRandom } from '@heddle/api/internal/environment/random'
 import { verifyFolder } from '@heddle/sdk/admin'
@@ -101,12 +101,15 @@ it(`ends with equal nodes after ${ROUNDS} rounds of damage, with HEDDLE_SEED=${S
     if (used === 0) return
     const at = below(used)
     const start = at - (at % SECTOR_BYTES)
-    const [kind, offset, wrong] =
-      below(2) === 0
-        ? ['bits', at, Uint8Array.of(bytes[at]! ^ (1 << below(8)))]
-        : ['sectors', start, new Uint8Array(Math.min(SECTOR_BYTES, used - start))]
-    if (process.env.HEDDLE_TEST_LOG) process.stdout.write(`DAMAGE ${kind} ${offset} of ${used} ${path}\n`)
-    await overwrite(path, offset, wrong).then(() => count(`${kind} in ${store}`), String)
+    const kinds = Object.entries({
+      bits: () => overwrite(path, at, Uint8Array.of(bytes[at]! ^ (1 << below(8)))),
+      sectors: () => overwrite(path, start, new Uint8Array(Math.min(SECTOR_BYTES, used - start))),
+      truncations: () => truncate(path, at),
+      deletions: () => rm(path),
+    })
+    const [kind, harm] = kinds[below(kinds.length)]!
+    if (process.env.HEDDLE_TEST_LOG) process.stdout.write(`DAMAGE ${kind} ${at} of ${used} ${path}\n`)
+    await harm().then(() => count(`${kind} in ${store}`), String)
   }
 
   await nodes.call('startLoad', CALLS_PER_ROUND)
@@ -114,6 +117,8 @@ it(`ends with equal nodes after ${ROUNDS} rounds of damage, with HEDDLE_SEED=${S
   // This gives LevelDB tables.
   for (const name of [...PEERS, ...ORDERERS]) await nodes.call('restart', name)
   for (let round = 0; round < ROUNDS; round++) {
+    // A pruned peer does not restore old private values, so it could not be the other's second copy in a later round.
+    if (round === ROUNDS - 1) await nodes.call('prune', PEERS[round % PEERS.length]!)
     await nodes.call('startLoad', CALLS_PER_ROUND)
     // One peer at a time, because a private value has only one other copy.
     const victims = [PEERS[round % PEERS.length]!, ORDERERS[below(ORDERERS.length)]!]

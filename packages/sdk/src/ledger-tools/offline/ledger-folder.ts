@@ -1,13 +1,14 @@
 import type { Dirent } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
 import { isForeignEntry, listFolder } from '@heddle/api/internal/files/list-folder'
 import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
 import { asBuffer, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
-import { START_FILE } from '@heddle/storage/internal/block-store/chain-start'
+import { readStart, START_FILE, type StoredStart } from '@heddle/storage/internal/block-store/chain-start'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from '@heddle/storage/internal/block-store/frame'
 import { unpacked } from '@heddle/storage/internal/block-store/packed-file'
+import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { VerifyError } from './errors.ts'
 import { fabricBlocks, firstFabricNumber } from './fabric-block-file.ts'
 import type { StoredBlock } from './stored-block.ts'
@@ -129,6 +130,7 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     names.splice(0, i)
     break
   }
+  const start = from === 0 ? undefined : await readStart(fileDisk(dirname(resolve(folder))), basename(resolve(folder)))
   let number = from === 0 ? 0 : undefined
   let [done, total] = [0, 0]
   for (const name of names) total += (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0
@@ -141,7 +143,11 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     const { file, ratio } = await readSegment(join(folder, name))
     const isFabrics = SEGMENT_FILE.exec(name)?.[1] === 'blockfile_'
     number ??= firstNumberIn(file, name) ?? from
-    for (const stored of isFabrics ? fabricBlocks(file, name, number) : framesOf(file, name, number, i === names.length - 1)) {
+    // The node neither scrubs nor repairs the pruned blocks that remain in its first file.
+    const kept = indexOf(name) === start?.segment && start.first <= from ? start : undefined
+    for (const stored of isFabrics
+      ? fabricBlocks(file, name, number)
+      : framesOf(file, name, number, i === names.length - 1, kept)) {
       done += (stored.bytes?.length ?? 0) * ratio
       if (stored.number >= from || stored.bytes === undefined) yield { ...stored, share: Math.min(1, done / total) }
       number = stored.number + 1
@@ -161,7 +167,7 @@ function firstNumberIn(file: Uint8Array, name: string): number | undefined {
 }
 
 /** Yields the blocks in one file. If the file ends in data that is not a block, the last entry has no bytes. */
-function* framesOf(file: Uint8Array, name: string, first: number, isLast: boolean): Iterable<StoredBlock> {
+function* framesOf(file: Uint8Array, name: string, first: number, isLast: boolean, kept?: StoredStart): Iterable<StoredBlock> {
   const bad = (number: number, problem: string): StoredBlock => ({ number, place: name, bytes: undefined, problem })
   let header: ReturnType<typeof decodeSegmentHeader>
   try {
@@ -175,8 +181,8 @@ function* framesOf(file: Uint8Array, name: string, first: number, isLast: boolea
     return
   }
   const layout = blockFrames(header.salt)
-  let number = first
-  for (let at = SEGMENT_HEADER_BYTES; at < file.length; number++) {
+  let number = kept?.first ?? first
+  for (let at = kept?.offset ?? SEGMENT_HEADER_BYTES; at < file.length; number++) {
     const frame = decodeFrameHeader(layout, file.subarray(at), at)
     // This is space preallocated by a node that is running or was killed.
     if (frame === undefined && isLast && file.subarray(at).every((byte) => byte === 0)) return
