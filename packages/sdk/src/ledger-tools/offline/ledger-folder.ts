@@ -1,6 +1,6 @@
 import type { Dirent } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, join } from 'node:path'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
 import { isForeignEntry, listFolder } from '@heddle/api/internal/files/list-folder'
 import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
@@ -130,7 +130,7 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     names.splice(0, i)
     break
   }
-  const start = from === 0 ? undefined : await readStart(fileDisk(dirname(resolve(folder))), basename(resolve(folder)))
+  const start = from === 0 ? undefined : await readStart(fileDisk(folder), '.')
   let number = from === 0 ? 0 : undefined
   let [done, total] = [0, 0]
   for (const name of names) total += (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0
