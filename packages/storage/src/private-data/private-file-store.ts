@@ -244,16 +244,19 @@ export class PrivateFileStore implements PrivateDataStore {
     if (opened === 'corrupt' || opened === undefined) throw this.corrupt(base, 0)
     const { file, salt } = opened
     const offsets = new Map<number, number>()
+    let isScanned = false
     try {
       let end = SEGMENT_HEADER_BYTES
       for await (const frame of scanFrames(file, blockFrames(salt), end)) {
         offsets.set(frame.number, frame.offset)
         end = frame.end
       }
+      isScanned = true
       if ((await repairTail(file, blockFrames(salt), end, end)) === 'corrupt') throw this.corrupt(base, end)
     } catch (error) {
       await file.close()
-      throw isUnreadable(error) ? this.corrupt(base, 0) : error
+      // A failed write to the tail is no damage.
+      throw !isScanned && isUnreadable(error) ? this.corrupt(base, 0) : error
     }
     return this.remember({ ...opened, offsets })
   }
