@@ -76,7 +76,7 @@ export default {
         'test/support/network/{slow-start,wait-for-block}.fixture.ts',
       ],
     },
-    'packages/storage': { ...internal, entry: ['src/entries/*.ts'] },
+    'packages/storage': { ...internal, entry: ['src/entries/*.ts', 'test/flips.fixture.ts'] },
 
     'packages/chaincode-sandbox': {
       entry: ['src/thread/worker.ts', 'src/guest/{main,crypto}.ts', 'test/support/contract/*.cjs'],

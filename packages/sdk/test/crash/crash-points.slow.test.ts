@@ -125,7 +125,8 @@ function stopped(node: string): (outcome: Outcome) => void {
       return
     }
     // The data is durable before its mark is written, and the next sync writes the mark again.
-    if (trap.hit!.endsWith('.durable') && machines.halted(node) === undefined) {
+    // A private file that cannot be read counts as damaged, and is repaired.
+    if (/\.durable$| (open|read) .*\.private$/.test(trap.hit!) && machines.halted(node) === undefined) {
       expect(failed, trap.hit).toEqual([])
       return
     }

@@ -94,7 +94,7 @@ it.each<[string, string, (site: Site) => Promise<unknown>, unknown]>([
     await db.del((await db.keys().all()).find((key) => key.includes(part))!)
   })
   expect(await vi.waitFor(() => read(site), WAIT)).toBe(answer)
-  expect(String(site.node(PEER).status().channels[0]?.scrub?.found)).toMatch(/damaged|corrupt/)
+  await expect.poll(() => String(site.node(PEER).status().channels[0]?.scrub?.found), WAIT).toMatch(/damaged|corrupt/)
 })
 
 describe('a backup', () => {

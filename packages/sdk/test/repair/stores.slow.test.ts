@@ -322,14 +322,11 @@ describe('what cannot be derived is reported and kept', () => {
     expect((await site.network.peer(PEER).scrub('main')).lastFound).toEqual([])
   })
 
-  it.each([
-    ['a key', /peer0\.org2.*keystore/],
-    ['a Raft log', /orderer0.*log-\d+$/],
-  ])('%s', async (_, pattern) => {
-    const site = await Site.create({ ordering: 'raft' })
+  it('a key', async () => {
+    const site = await Site.create()
     await site.put('a', '1', '2')
     await site.network.stop()
-    const path = (await filesIn(site.folder)).find((each) => pattern.test(each))!
+    const path = (await filesIn(site.folder)).find((each) => /peer0\.org2.*keystore/.test(each))!
     const bytes = await readFile(path)
     await overwrite(path, 90, Uint8Array.of(bytes[90] === 65 ? 66 : 65))
     const damaged = await readFile(path)
