@@ -148,7 +148,7 @@ describe('the storage of a protocol', () => {
     await using network = await start(counting().change, folder)
     const restarted = restart(network, async () => {
       const parent = join(folder, 'nodes', ORDERER, 'consensus/main')
-      const path = join(parent, (await readdir(parent))[0]!, 'state')
+      const path = join(parent, (await readdir(parent)).find((name) => !name.startsWith('.'))!, 'state')
       await writeFile(path, (await readFile(path)).fill(9, 2, 3))
     })
     await expect(restarted).rejects.toThrow(/consensus.main.\w+.state is damaged/)
