@@ -4,13 +4,10 @@
 
 import type { Height } from '@heddle/api/state-db'
 import type { Session } from './pool.ts'
-import type { Cut } from './schema.ts'
+import { type Cut, LEDGER_MARK } from './schema.ts'
 
 /** Runs a query that `upToBytes` has wrapped, and checks the mark that the expression `mark` selects in the same statement. */
 export type Read = <R>(mark: string, text: string, values: readonly unknown[]) => Promise<(R & Cut)[]>
-
-/** The mark that the row of `ledger` corresponds to. */
-export const LEDGER_MARK = "convert_to(concat_ws('.', block, tx), 'UTF8')"
 
 export const stateMark = (schema: string): string => `(SELECT tail FROM ${schema}.state WHERE head = '' LIMIT 1)`
 

@@ -3,9 +3,11 @@
 import { createHash } from 'node:crypto'
 import { plainBytes } from '@heddle/api/model'
 import { documentOf, type StateEntry, splitStatePath } from '@heddle/storage'
-import { LEDGER_MARK } from './marks.ts'
 
 export const FORMAT = 2
+
+/** The mark that the row of `ledger` corresponds to. */
+export const LEDGER_MARK = "convert_to(concat_ws('.', block, tx), 'UTF8')"
 /** A row of a B-tree has at most 2,704 bytes, and a row of `index_entries` also holds an entry of up to 1,700. */
 const MAX_HEAD_BYTES = 800
 /** Larger JSON values have no `jsonb` copy. */

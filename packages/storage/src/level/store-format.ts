@@ -1,9 +1,15 @@
 import type { ClassicLevel } from 'classic-level'
 import { checkMarks, countOf } from './batch-marks.ts'
+import type { LevelBatch } from './level-batch.ts'
 import { LevelFailure } from './level-failure.ts'
-import type { LevelStore, LevelStoreOptions } from './level-store.ts'
 import { checkTables, usedTables } from './table-check.ts'
 import { agree, disagreement, FILLER_KEY, WITNESS_PREFIX, witnessKey } from './witness.ts'
+
+interface Store {
+  get(key: string): Buffer | undefined
+  batch(): LevelBatch
+  write(batch: LevelBatch): Promise<void>
+}
 
 const FORMAT_KEY = '\0f'
 const CONTENTS_KEY = '\0k'
@@ -16,9 +22,9 @@ const PAGE_ENTRIES = 4000
 
 /** Checks that a database is the expected store, and gives a new one its format. One without witnesses gets them. */
 export async function prepareStore(
-  store: LevelStore,
+  store: Store,
   db: ClassicLevel<string, Buffer>,
-  { contents, format }: LevelStoreOptions,
+  { contents, format }: { readonly contents: string; readonly format: string },
 ): Promise<void> {
   const [stored, storedContents] = [FORMAT_KEY, CONTENTS_KEY].map((key) => {
     const value = db.getSync(key)
@@ -49,7 +55,7 @@ export async function prepareStore(
 }
 
 /** Witnesses are added in the order of their keys, so the last one tells where an interrupted migration goes on. */
-async function addWitnesses(store: LevelStore, db: ClassicLevel<string, Buffer>): Promise<void> {
+async function addWitnesses(store: Store, db: ClassicLevel<string, Buffer>): Promise<void> {
   const binary = { keyEncoding: 'buffer', fillCache: false, highWaterMarkBytes: 1 << 20 }
   const [last] = await db.keys<Buffer>({ gte: witnessKey(FIRST_ADAPTER_KEY), reverse: true, limit: 1, ...binary }).all()
   for (let gte = last?.subarray(WITNESS_PREFIX.length) ?? FIRST_ADAPTER_KEY; ; ) {

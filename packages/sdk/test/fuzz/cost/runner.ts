@@ -102,7 +102,8 @@ export class Runner {
     if (this.target !== undefined) return this.target
     const copy = join(this.folder, 'copy')
     rmSync(copy, { recursive: true, force: true })
-    cpSync(join(this.folder, 'pristine'), copy, { recursive: true })
+    // Without the markers, the orderer does not take its folder for a copy.
+    cpSync(join(this.folder, 'pristine'), copy, { recursive: true, filter: (path) => !path.includes('/.origin-') })
     this.target = await Target.start(copy, indexes)
     return this.target
   }
