@@ -7,10 +7,7 @@ import { overloaded, type Payer } from './budgets.ts'
 import { HEARTBEAT_INTERVAL_MS, MAX_STREAMS, MAX_STREAMS_PER_CALLER, STALL_TIMEOUT_MS } from './limits.ts'
 import { problemOf } from './problem.ts'
 
-/**
- * An event's ID is the position after it: `BLOCK` before that block, or `BLOCK:TRANSACTION_ID` within it. Its data is computed when it is
- * sent, because a waiting stream keeps its last message in memory.
- */
+/** An event's ID is the position after it. Its data is computed when it is sent, because a waiting stream keeps its last message in memory. */
 type Message = readonly [id: string, data: () => object]
 
 /** The open event streams of a server. */
@@ -23,15 +20,11 @@ export class EventStreams {
     this.report = report
   }
 
-  /**
-   * @param start the ID of the starting position, if it is known, from which a consumer resumes if it gets no event
-   * @param read may call `reached` with later positions that have no event
-   */
+  /** @param read calls `reached` with the positions that no event has, from which a consumer can resume too */
   open(
     caller: Payer,
     reply: FastifyReply,
-    start: string | undefined,
-    read: (signal: AbortSignal, reached: (id: string) => void) => AsyncIterable<Message>,
+    read: (signal: AbortSignal, reached: (id: string, hash?: Uint8Array) => void) => AsyncIterable<Message>,
   ): FastifyReply {
     const { tenant } = caller
     const slot = this.slots.usedByIdentity(tenant) < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
@@ -45,8 +38,9 @@ export class EventStreams {
     const body = new PassThrough()
     this.streams.add(ended)
     body.once('close', () => ended.abort())
-    const reached = (id: string) => body.writableNeedDrain || body.write(`id: ${id}\n\n`)
-    body.write(start === undefined ? ':\n\n' : `id: ${start}\n\n`)
+    const reached = (id: string, hash?: Uint8Array) =>
+      body.writableNeedDrain || body.write(`id: ${id}\n${hash ? `hash: ${Buffer.from(hash).toString('hex')}\n` : ''}\n`)
+    body.write(':\n\n')
     const heartbeat = setInterval(() => body.writableNeedDrain || body.write(':\n\n'), HEARTBEAT_INTERVAL_MS).unref()
     void this.pump(read(ended.signal, reached), body, ended.signal).finally(() => {
       clearInterval(heartbeat)

@@ -173,6 +173,8 @@ export interface DeliverEndpoint {
   headers?(from: number, signal: AbortSignal): AsyncIterable<Block>
   /** Returns the endpoint's height, or rejects if it is unavailable. Absent if the endpoint cannot report a height. */
   height?(signal: AbortSignal): Awaitable<number>
+  /** Like `height`, and says whether the orderer is ready to order. @internal */
+  chainEnd?(signal: AbortSignal): Awaitable<{ readonly height: number; readonly isReady: boolean }>
 }
 
 /** Delivers blocks to one peer. */

@@ -2,6 +2,7 @@
 
 export { withKey } from '../connect/signer-key.ts'
 export { DEFAULT_TIMEOUTS } from '../gateway/options.ts'
+export { formatPosition } from '../gateway/position.ts'
 export { checkSubmittable } from '../gateway/prepared-transaction.ts'
 export { recordedIn, SERVER, type SubmitServer } from '../gateway/recorded-transaction.ts'
 export { EXACT_ERROR_DATA } from '../protocol/exact-error.ts'
@@ -12,6 +13,7 @@ export {
   MAX_RECORD_BYTES,
   STREAM_WINDOW_BYTES,
 } from '../protocol/limits.ts'
+export { seenIn } from '../protocol/seen.ts'
 export {
   ALLOW_CONFLICTS,
   EventsProgress,

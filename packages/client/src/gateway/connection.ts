@@ -106,7 +106,7 @@ export interface EventPosition {
   readonly startBlock?: number | undefined
   /** The stream starts after this transaction, whichever block it is in. If the peer does not have it yet, the stream waits for it. */
   readonly afterTransactionId?: string | undefined
-  /** The hash of the block before `startBlock`, if the listener has seen it. Only the listener checks it. */
+  /** The hash of the block before `startBlock`, if the listener has seen it. */
   readonly previousHash?: Uint8Array | undefined
 }
 
@@ -117,6 +117,11 @@ export interface EventsCall extends EventPosition {
   readonly identity: Uint8Array
   /** Signs the request, for a connection that does not authenticate the caller in another way. */
   readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
+  /**
+   * The position that the listener has reached. A peer waits until it has come that far, and fails with EVENTS_WRONG_LEDGER if its blocks
+   * differ or the orderers have fewer.
+   */
+  readonly seen?: string | undefined
   /** A stream of chaincode events may call this when it has yielded all events before a block, and any stream when it has chosen its start. */
   readonly onProgress?: (nextBlock: number, previousHash?: Uint8Array) => void
 }

@@ -1,9 +1,10 @@
 // A position is a place in the ledger, as text that an application stores. It is all that a stream needs to resume.
 
-import { fromHex, toHex } from '@heddle/api/internal/model/bytes'
+import { equalBytes, fromHex, toHex } from '@heddle/api/internal/model/bytes'
+import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { Block } from '@heddle/api/ledger'
 import type { EventPosition } from './connection.ts'
-import { GatewayError } from './errors.ts'
+import { EventsError, GatewayError } from './errors.ts'
 
 /** A parsed position. */
 export interface Position extends EventPosition {
@@ -41,4 +42,36 @@ export function parsePosition(text: unknown): Position {
 
 export function positionAfter(block: Block): Position {
   return { startBlock: block.number + 1, previousHash: block.hash() }
+}
+
+/**
+ * Checks that a position is from a ledger, and returns the hash of that ledger's first block. That block is the same in a ledger that was
+ * restored, and a pruned peer lacks it, so the last transaction or block that the listener has seen must also be there.
+ *
+ * @param read waits for a block. It resolves with undefined if the block cannot be had, which skips that check.
+ * @throws EventsError EVENTS_WRONG_LEDGER
+ */
+export async function checkPosition(
+  channel: string,
+  position: Position,
+  read: (number: number) => Promise<Block | undefined>,
+): Promise<string | undefined> {
+  const { startBlock, afterTransactionId, previousHash } = position
+  const wrong = (why: string) => wrongLedger(channel, position, why)
+  const first = await read(0)
+  const ledger = first && toHex(first.hash())
+  if (ledger !== undefined && ledger !== (position.ledger ?? ledger))
+    throw wrong(`the position is from ledger ${position.ledger}, and this is ledger ${ledger}`)
+  const block = afterTransactionId === undefined ? undefined : await read(startBlock!)
+  if (block?.data.every((_, i) => decoded(() => block.envelope(i).txId) !== afterTransactionId))
+    throw wrong(`that block does not have transaction ${afterTransactionId}, so the position is from another ledger`)
+  const previous = previousHash === undefined ? undefined : await read(startBlock! - 1)
+  if (previous !== undefined && !equalBytes(previous.hash(), previousHash!))
+    throw wrong('the block before it has changed, so the ledger was restored or replaced')
+  return ledger
+}
+
+export function wrongLedger(channel: string, { startBlock }: Position, why: string): EventsError {
+  const message = `cannot resume the events of ${channel} at block ${startBlock}: ${why}; connect to the right network, or start again without the position`
+  return new EventsError('EVENTS_WRONG_LEDGER', message, { channel, startBlock })
 }

@@ -1,17 +1,15 @@
 import { backoffDelay, withJitter } from '@heddle/api/internal/concurrency/backoff'
 import { sleep } from '@heddle/api/internal/concurrency/sleep'
 import { systemClock } from '@heddle/api/internal/environment/clock'
-import { equalBytes, toHex } from '@heddle/api/internal/model/bytes'
 import { HeddleError } from '@heddle/api/internal/model/errors'
-import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { Block } from '@heddle/api/ledger'
 import { chainInfo } from './channel-queries.ts'
 import type { Checkpointer } from './checkpointer.ts'
 import type { EventPosition, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
-import { EventsError, GatewayError } from './errors.ts'
+import { GatewayError } from './errors.ts'
 import { checkBlockNumber, checkNames, checkSignal } from './options.ts'
-import { formatPosition, type Position, parsePosition, positionAfter } from './position.ts'
+import { checkPosition, formatPosition, type Position, parsePosition, positionAfter } from './position.ts'
 import { PositionReporter } from './position-reporter.ts'
 
 /** The pause before a listener resumes. It doubles with each failure in a row. */
@@ -157,7 +155,8 @@ export class Subscription<T, Out> {
     if (!this.isLive) report()
     if (this.failures > 0) this.options.onReconnected?.()
     const onProgress = (startBlock: number, previousHash?: Uint8Array): void => {
-      if (startBlock <= (this.position.startBlock ?? 0)) return
+      const addsHash = startBlock === this.position.startBlock && previousHash !== undefined && this.seen === undefined
+      if (startBlock <= (this.position.startBlock ?? 0) && !addsHash) return
       this.position = { startBlock, previousHash }
       report()
     }
@@ -165,7 +164,7 @@ export class Subscription<T, Out> {
     const from = this.resumed === undefined ? this.position : { startBlock: this.position.startBlock }
     const openedAt = systemClock.monotonic()
     try {
-      for await (const item of this.source.open({ ...this.call(from), onProgress }, signal)) {
+      for await (const item of this.source.open({ ...this.call(from), seen: this.seen, onProgress }, signal)) {
         await check()
         await this.reporter.settle()
         const after = this.source.after(item)
@@ -213,30 +212,22 @@ export class Subscription<T, Out> {
     return formatPosition({ ...position, ledger: this.ledger })
   }
 
+  /** Returns the position for the peer to check, if it shows that the listener has seen a block. A bare `startBlock` may lie in the future. */
+  private get seen(): string | undefined {
+    const { afterTransactionId, previousHash } = this.position
+    return (afterTransactionId ?? previousHash) && this.format(this.position)
+  }
+
   /**
-   * Compares the ledger's first block with the one that the position names. That block is the same in a ledger that was restored or
-   * reverted, and a pruned peer lacks it, so the last transaction or block that the listener has seen must also be there.
+   * Fabric's peers and older ones ignore `seen`, so the listener checks its position itself too.
    *
    * @throws EventsError EVENTS_WRONG_LEDGER
    */
   private async checkLedger(signal: AbortSignal): Promise<void> {
-    const { channel, position } = this
-    const { startBlock, afterTransactionId, previousHash } = position
-    const wrong = (why: string) => {
-      const message = `cannot resume the events of ${channel} at block ${startBlock}: ${why}; connect to the right network, or start again without the position`
-      return new EventsError('EVENTS_WRONG_LEDGER', message, { channel, startBlock })
-    }
-    const first = await this.readBlock(0, signal)
-    const ledger = first && toHex(first.hash())
-    if (ledger !== undefined && ledger !== (this.ledger ?? ledger))
-      throw wrong(`the position is from ledger ${this.ledger}, and this is ledger ${ledger}`)
-    const block = afterTransactionId === undefined ? undefined : await this.readBlock(startBlock, signal)
-    if (block?.data.every((_, i) => decoded(() => block.envelope(i).txId) !== afterTransactionId))
-      throw wrong(`that block does not have transaction ${afterTransactionId}, so the position is from another ledger`)
-    const previous = previousHash === undefined ? undefined : await this.readBlock(startBlock! - 1, signal)
-    if (previous !== undefined && !equalBytes(previous.hash(), previousHash!))
-      throw wrong('the block before it has changed, so the ledger was restored or replaced')
-    this.ledger ??= ledger
+    const { channel, position, ledger, seen } = this
+    const read = (number: number) => this.readBlock(number, signal, number === 0 ? undefined : seen)
+    const found = await checkPosition(channel, { ...position, ledger }, read)
+    this.ledger ??= found
   }
 
   /** A peer that has only a snapshot has no newest block, but knows its hash. The position is empty if the client may not ask. */
@@ -253,14 +244,14 @@ export class Subscription<T, Out> {
   }
 
   /** Resolves with undefined if the block is pruned or the client may not read blocks. The stream itself may be available nevertheless. */
-  private async readBlock(startBlock: number | undefined, signal: AbortSignal): Promise<Block | undefined> {
+  private async readBlock(startBlock: number | undefined, signal: AbortSignal, seen?: string): Promise<Block | undefined> {
     const { connection } = this.context
-    const call = this.call({ startBlock })
+    const call = { ...this.call({ startBlock }), seen }
     if (connection.readBlock !== undefined) return connection.readBlock(call, signal)
     try {
       for await (const block of connection.blocks(call, signal)) return block
     } catch (error) {
-      if (!(error instanceof HeddleError) || error.duty === 'retry') throw error
+      if (!(error instanceof HeddleError) || error.duty === 'retry' || error.code === 'EVENTS_WRONG_LEDGER') throw error
     }
     return undefined
   }

@@ -315,7 +315,7 @@ function warnOfLag({ channel, peer, height, claimant, claimedHeight }: LagReport
 
 /** The errors after which another peer may do better. A peer that lacks a channel refuses to read it, and one that has just started may know no endorsers. */
 const PEER_SPECIFIC =
-  /_UNAVAILABLE$|^(OUTCOME_UNKNOWN|GATEWAY_UNKNOWN_CHANNEL|COMMIT_STATUS_REFUSED|ENDORSE_POLICY_UNSATISFIABLE)$/
+  /_UNAVAILABLE$|^(OUTCOME_UNKNOWN|GATEWAY_UNKNOWN_CHANNEL|COMMIT_STATUS_REFUSED|EVENTS_WRONG_LEDGER|ENDORSE_POLICY_UNSATISFIABLE)$/
 
 /** A busy peer has not failed. Passing its load on would defeat its holds, and multiply the calls of a client that sends too many. */
 function isFinal(error: HeddleError): boolean {

@@ -13,6 +13,7 @@ import { bytes, embed, enumeration, repeated, uint64 } from '@heddle/api/interna
 import { message } from '@heddle/api/internal/model/protobuf/message'
 import type { BlockWithWriteSets, ChaincodeEvent, EventsCall } from '../gateway/connection.ts'
 import { EventsError } from '../gateway/errors.ts'
+import { withSeen } from '../protocol/seen.ts'
 import { EventsProgress } from '../protocol/session.ts'
 import type { Attempt } from './failover.ts'
 import { SLOW_PEER_MS } from './limits.ts'
@@ -38,7 +39,7 @@ export async function* chaincodeEventsAt(
   const startPosition = startOf(call)
   const request = ChaincodeEventsRequest.encode({ channelId, chaincodeId, identity, startPosition, afterTransactionId })
   const signed = SignedChaincodeEventsRequest.encode({ request, signature: await sign!(request) })
-  for await (const response of link.channel.stream('/gateway.Gateway/ChaincodeEvents', signed, signal)) {
+  for await (const response of link.channel.stream('/gateway.Gateway/ChaincodeEvents', withSeen(signed, call.seen), signal)) {
     link.heard()
     const { blockNumber, events } = ChaincodeEventsResponse.decode(response)
     // Only Heddle's peers send a response without events.
@@ -102,7 +103,7 @@ export async function blockAt(attempt: Attempt, call: EventsCall): Promise<Block
 /** Returns the newest block of one peer. A peer that can leaves out the transactions. */
 async function newestBlockAt(link: PeerLink, call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
   const seek = SeekInfo.encode({ start: { newest: {} }, stop: { newest: {} }, contentType: SeekContentType.HEADER_WITH_SIG })
-  for await (const { block } of deliver(link, 'Deliver', call, seek, signal)) return block
+  for await (const { block } of deliver(link, 'Deliver', { ...call, seen: undefined }, seek, signal)) return block
   return undefined
 }
 
@@ -110,7 +111,7 @@ async function* deliver(link: PeerLink, method: DeliverMethod, call: EventsCall,
   const { channel, identity, sign } = call
   const seed = { timestamp: Date.now(), nonce: randomBytes(24), tlsCertHash: link.channel.tlsCertHash }
   const request = await signedEnvelope(HeaderType.DELIVER_SEEK_INFO, channel, seek, { identity, sign: sign! }, seed)
-  for await (const response of link.channel.stream(`/protos.Deliver/${method}`, request, signal)) {
+  for await (const response of link.channel.stream(`/protos.Deliver/${method}`, withSeen(request, call.seen), signal)) {
     link.heard()
     yield deliveredBlock(response, channel)
   }

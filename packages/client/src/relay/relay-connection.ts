@@ -2,7 +2,7 @@
 // protobuf. An error is a problem (RFC 9457) with Heddle's code and data, and chaincode events are server-sent events.
 
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
-import { concatBytes, fromBase64 } from '@heddle/api/internal/model/bytes'
+import { concatBytes, fromBase64, fromHex } from '@heddle/api/internal/model/bytes'
 import { errorCatalog, type HeddleError, messageOf } from '@heddle/api/internal/model/errors'
 import {
   ChaincodeEventsRequest,
@@ -29,12 +29,14 @@ import type {
   SubmitCall,
 } from '../gateway/connection.ts'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, SubmitError } from '../gateway/errors.ts'
+import { wrongLedger } from '../gateway/position.ts'
 import { preparedTransaction } from '../gateway/prepared-transaction.ts'
 import { readExactError } from '../protocol/exact-error.ts'
+import { withSeen } from '../protocol/seen.ts'
 
 /** The largest response or event: Fabric's largest message. */
 const MAX_RESPONSE_BYTES = 100 * 1024 * 1024
-const TRANSACTION_ID = /^[0-9a-f]{64}$/
+const HASH = /^[0-9a-f]{64}$/
 
 /** The family of each method's errors, with the codes for a refusal, for a call that has had no effect, and for one that may have had one. */
 const METHODS = {
@@ -106,22 +108,25 @@ export class RelayConnection implements GatewayConnection {
 
   async *chaincodeEvents(call: EventsCall & { readonly chaincode: string }, signal: AbortSignal): AsyncIterable<ChaincodeEvent> {
     const { channel: channelId, chaincode: chaincodeId, identity, startBlock } = call
-    // A peer whose ledger was restored would wait forever for a lost transaction, so the listener looks for it in its block itself.
+    // A peer that ignores `seen` would wait forever for a lost transaction, so the listener looks for it in its block itself.
     let awaited = call.afterTransactionId
     const reach = (blockNumber: number): void => {
       if (awaited === undefined || blockNumber <= startBlock!) return
-      const message = `cannot resume the events of ${channelId}: block ${startBlock} no longer has transaction ${awaited}; start again without the position`
-      throw new EventsError('EVENTS_WRONG_LEDGER', message, { channel: channelId, startBlock })
+      throw wrongLedger(channelId, call, `that block no longer has transaction ${awaited}`)
     }
     const startPosition = startBlock === undefined ? { nextCommit: {} } : { specified: { number: startBlock } }
     const request = ChaincodeEventsRequest.encode({ channelId, chaincodeId, identity, startPosition })
     const opened = call.sign!(request).then((signature) =>
-      this.post({ method: 'events', body: SignedChaincodeEventsRequest.encode({ request, signature }), signal }),
+      this.post({
+        method: 'events',
+        body: withSeen(SignedChaincodeEventsRequest.encode({ request, signature }), call.seen),
+        signal,
+      }),
     )
     this.opening.add(opened)
     try {
       for await (const message of messagesOf(await opened.finally(() => this.opening.delete(opened)))) {
-        const [id, data] = ['id', 'data'].map((field) => new RegExp(`^${field}: ([^\n]*)`, 'm').exec(message)?.[1])
+        const [id, hash, data] = ['id', 'hash', 'data'].map((field) => new RegExp(`^${field}: ([^\n]*)`, 'm').exec(message)?.[1])
         if (message.startsWith('event: problem')) throw refusal('events', data!)
         if (data !== undefined) {
           const event = eventOf(JSON.parse(data), chaincodeId)
@@ -130,7 +135,7 @@ export class RelayConnection implements GatewayConnection {
           else if (awaited === event.transactionId) awaited = undefined
         } else if (/^\d{1,15}$/.test(id ?? '')) {
           reach(Number(id))
-          call.onProgress?.(Number(id))
+          call.onProgress?.(Number(id), HASH.test(hash ?? '') ? fromHex(hash!) : undefined)
         }
       }
       throw new Error('it has ended the stream')
@@ -221,10 +226,7 @@ function eventOf(
   chaincodeName: string,
 ): ChaincodeEvent {
   const isValid =
-    Number.isSafeInteger(blockNumber) &&
-    blockNumber! >= 0 &&
-    typeof transactionId === 'string' &&
-    TRANSACTION_ID.test(transactionId)
+    Number.isSafeInteger(blockNumber) && blockNumber! >= 0 && typeof transactionId === 'string' && HASH.test(transactionId)
   if (!isValid) throw new Error('an event is malformed')
   return { blockNumber: blockNumber!, transactionId, chaincodeName, eventName: String(eventName), payload: fromBase64(payload!) }
 }

@@ -18,6 +18,8 @@ import type { BlockWriteSet } from '@heddle/core'
 import { HeddleError } from '@heddle/sdk'
 import type { OrdererApi, PeerApi } from '@heddle/sdk/host'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
+import { withExactError } from './exact-error.ts'
+import { readStatus } from './gateway-status.ts'
 import { lengthDelimited } from './length-delimited.ts'
 import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS, MAX_SEEK_BYTES } from './limits.ts'
 
@@ -156,8 +158,10 @@ class DeliverStream {
       }
       return FabricStatus.SUCCESS
     } catch (error) {
-      if (error instanceof HeddleError) return deliverStatus(error)
-      throw error
+      if (!(error instanceof HeddleError)) throw error
+      // Only Heddle's client can get this error, and Fabric has no status for it.
+      if (error.code === 'EVENTS_WRONG_LEDGER') throw withExactError(readStatus(error), error)
+      return deliverStatus(error)
     }
   }
 

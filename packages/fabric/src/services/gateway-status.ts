@@ -116,6 +116,7 @@ export function submitStatus(error: unknown, channel: string, addressOf: Address
 export function readStatus(error: unknown): unknown {
   if (!(error instanceof HeddleError) || (error instanceof GatewayError && !isUnknownChannel(error))) return otherStatus(error)
   if (error.code === 'LEDGER_BLOCK_PRUNED') return new GrpcStatus(Status.NOT_FOUND, messageOf(error))
+  if (error.code === 'EVENTS_WRONG_LEDGER') return new GrpcStatus(Status.FAILED_PRECONDITION, messageOf(error))
   if (error.code === 'COMMIT_STATUS_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, messageOf(error))
   if (error.duty === 'fix-input')
     return new GrpcStatus(

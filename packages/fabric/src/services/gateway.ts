@@ -22,6 +22,7 @@ import {
   proofMessage,
   SESSION,
   Status,
+  seenIn,
 } from '@heddle/client/protocol'
 import { systemClock } from '@heddle/sdk'
 import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
@@ -206,6 +207,7 @@ class GatewayHandler {
       chaincode,
       identity,
       startBlock,
+      seen: decoding('SignedChaincodeEventsRequest', () => seenIn(bytes)),
       afterTransactionId: afterTransactionId === '' ? undefined : afterTransactionId,
     }
     for await (const event of this.peer.gateway.chaincodeEvents(position, call.signal)) {

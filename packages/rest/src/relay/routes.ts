@@ -16,7 +16,7 @@ import {
   SubmitRequest,
 } from '@heddle/api/model'
 import { anonymous, FairPool } from '@heddle/api/utilities'
-import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA } from '@heddle/client/protocol'
+import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA, seenIn } from '@heddle/client/protocol'
 import { HeddleError, type PeerHost } from '@heddle/sdk'
 import { Cancellation } from '@heddle/sdk/host'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -137,10 +137,11 @@ export function relayRoutes(
       identity,
       startBlock,
       afterTransactionId: afterTransactionId || undefined,
+      seen: seenIn(body),
       sign: async () => signature,
     }
-    return streams.open(person, reply, undefined, async function* (signal, reached) {
-      const events = connection.chaincodeEvents({ ...call, onProgress: (nextBlock) => reached(`${nextBlock}`) }, signal)
+    return streams.open(person, reply, async function* (signal, reached) {
+      const events = connection.chaincodeEvents({ ...call, onProgress: (next, hash) => reached(`${next}`, hash) }, signal)
       for await (const { payload, ...event } of events)
         yield [
           `${event.blockNumber}:${event.transactionId}`,

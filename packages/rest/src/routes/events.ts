@@ -1,5 +1,7 @@
-import { blockSummary } from '@heddle/sdk/inspect'
-import type { FastifyInstance } from 'fastify'
+import type { Block } from '@heddle/api/ledger'
+import { formatPosition } from '@heddle/client/protocol'
+import { blockSummary, type LedgerInspector } from '@heddle/sdk/inspect'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { EventStreams } from '../event-streams.ts'
 import { CHAINCODE, CHANNEL, count, object, route, strict, text } from '../schemas.ts'
@@ -15,7 +17,9 @@ const STREAM = { content: { 'text/event-stream': { schema: { type: 'string' } } 
 const POSITION = {
   querystring: strict({ startBlock: count('Default: the next block to be committed.') }),
   headers: object({
-    'last-event-id': text('Resume after this event. It overrides `startBlock`.', { pattern: '^[0-9]{1,15}(:[0-9a-f]{64})?$' }),
+    'last-event-id': text('Resume after this event. It overrides `startBlock`.', {
+      pattern: '^[0-9]{1,15}((:|::::)[0-9a-f]{64})?$',
+    }),
   }),
 }
 
@@ -34,12 +38,13 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
     (request, reply) => {
       const caller = callerOf(request)
       const { channel } = request.params
-      const { height } = caller.inspect(channel, 'event/Block').ledger
-      const start = request.headers['last-event-id'] ?? `${request.query.startBlock ?? height}`
+      const inspector = caller.inspect(channel, 'event/Block')
       const client = caller.gateway().channel(channel)
-      return streams.open(caller, reply, start, async function* (signal) {
-        for await (const block of client.blockEvents({ startBlock: Number.parseInt(start, 10), signal }))
-          yield [`${block.number + 1}`, () => blockSummary(block)]
+      return streams.open(caller, reply, async function* (signal, reached) {
+        const start = await startOf(request, inspector)
+        reached(start)
+        for await (const block of client.blockEvents({ after: start, signal }))
+          yield [positionAfter(block), () => blockSummary(block)]
       })
     },
   )
@@ -50,13 +55,27 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
     (request, reply) => {
       const caller = callerOf(request)
       const { channel, chaincode } = request.params
-      const { height } = caller.inspect(channel, 'gateway/ChaincodeEvents').ledger
-      const start = request.headers['last-event-id'] ?? `${request.query.startBlock ?? height}`
+      const inspector = caller.inspect(channel, 'gateway/ChaincodeEvents')
       const client = caller.gateway().channel(channel)
-      return streams.open(caller, reply, start, async function* (signal) {
+      return streams.open(caller, reply, async function* (signal, reached) {
+        const start = await startOf(request, inspector)
+        reached(start)
         for await (const { payload, position: _, ...event } of client.chaincodeEvents(chaincode, { after: start, signal }))
           yield [`${event.blockNumber}:${event.transactionId}`, () => ({ ...event, payload: resultView(payload) })]
       })
     },
   )
+}
+
+/** Returns the ID at which a stream starts. */
+async function startOf({ headers, query }: FastifyRequest<EventRoute<unknown>>, { ledger }: LedgerInspector): Promise<string> {
+  if (headers['last-event-id'] !== undefined) return headers['last-event-id']
+  const { startBlock = ledger.height } = query
+  const previous = startBlock === 0 ? undefined : await ledger.block(startBlock - 1)
+  return previous === undefined ? `${startBlock}` : positionAfter(previous)
+}
+
+/** The hash lets a consumer that resumes notice a restored ledger. */
+function positionAfter(block: Block): string {
+  return formatPosition({ startBlock: block.number + 1, previousHash: block.hash() })
 }

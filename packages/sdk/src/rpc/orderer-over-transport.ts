@@ -101,8 +101,12 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
     for await (const bytes of blocks) yield Block.decode(bytes)
   }
 
-  /** Returns the orderer's height, which it reports in the error for a block that cannot exist. */
   async height(signal: AbortSignal): Promise<number> {
+    return (await this.chainEnd(signal)).height
+  }
+
+  /** An orderer reports the end of its chain in the error for a block that cannot exist. */
+  async chainEnd(signal: AbortSignal): Promise<{ height: number; isReady: boolean }> {
     const { node, channel, via } = this.deps
     const beyond = { specified: { number: Number.MAX_SAFE_INTEGER } }
     const seek = SeekInfo.encode({ start: beyond, stop: beyond, behavior: SeekBehavior.FAIL_IF_NOT_READY })
@@ -110,8 +114,8 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
       for await (const _ of via().stream({ to: node, service: DELIVER, channel }, seek, signal)) break
     } catch (error) {
       if (!(error instanceof HeddleError) || error.code !== 'ORDER_BLOCK_NOT_FOUND') throw error
-      const { height } = error.data
-      if (typeof height === 'number') return height
+      const { height, isReady } = error.data
+      if (typeof height === 'number') return { height, isReady: isReady === true }
     }
     throw new NodeError('NODE_STOPPED', `orderer ${node} did not report its height`, { node, channel })
   }

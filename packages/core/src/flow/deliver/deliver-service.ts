@@ -33,6 +33,8 @@ export interface DeliverServiceDeps {
   readonly notReadyReason?: () => string | undefined
   /** Returns whether this node may have lost blocks. Other orderers then do not take the end of its chain as evidence. Default: no. */
   readonly isRecovering?: () => boolean
+  /** Runs once a reader is admitted. It may hold up the stream, or fail it. */
+  readonly beforeFirstBlock?: () => Promise<void>
   /** Called when a reader waits for a block beyond the next one, and so implies that it has those before it. */
   readonly onReaderAhead?: (reader: Identity, node: string | undefined, from: number) => void
 }
@@ -103,7 +105,8 @@ export class DeliverService {
     if (to < from) throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the seek request stops before it starts: ${from} to ${to}`)
     if (failIfNotReady && from >= chain.tail.height) throw this.notFound(from)
     if (from > chain.tail.height) this.deps.onReaderAhead?.(identity, node, from)
-    const { clock, notReadyReason } = this.deps
+    const { clock, notReadyReason, beforeFirstBlock } = this.deps
+    if (beforeFirstBlock !== undefined) await beforeFirstBlock()
     const idleMonitor =
       notReadyReason && new IdleStreamMonitor({ clock, notReadyReason, height: () => chain.tail.height }, from, signal)
     try {
@@ -157,10 +160,12 @@ export class DeliverService {
   }
 
   private notFound(number: number): OrderError {
-    const { height } = this.deps.chain.tail
+    const { notReadyReason, chain } = this.deps
+    const { height } = chain.tail
     return new OrderError('ORDER_BLOCK_NOT_FOUND', `block ${number} does not exist yet; the chain height is ${height}`, {
       number,
       height,
+      ...(notReadyReason !== undefined && notReadyReason() === undefined && { isReady: true }),
       ...(this.deps.isRecovering?.() === true && { isRecovering: true }),
     })
   }

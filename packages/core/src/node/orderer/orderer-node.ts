@@ -114,6 +114,12 @@ export class OrdererNode {
         return host.deliver(from, signal)
       },
       height: () => this.channels.get(channel)?.height ?? Promise.reject(this.missingChannelError(channel)),
+      chainEnd: () => {
+        const host = this.channels.get(channel)
+        if (host === undefined) throw this.missingChannelError(channel)
+        const { height, notReadyReason, halted } = host.status()
+        return { height, isReady: notReadyReason === undefined && halted === undefined }
+      },
     }
   }
 

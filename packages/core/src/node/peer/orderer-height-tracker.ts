@@ -31,6 +31,7 @@ export class OrdererHeightTracker {
   private msPerBlock = Number.POSITIVE_INFINITY
   /** The orderers' height when the peer was found to be far behind. */
   private target: number | undefined
+  private settled: { readonly at: number; readonly height: Promise<number | undefined> } | undefined
 
   constructor(deps: OrdererHeightTrackerDeps) {
     this.deps = deps
@@ -62,6 +63,17 @@ export class OrdererHeightTracker {
       this.target =
         isFarBehind(committed, known) && (known - committed) * this.msPerBlock > CATCH_UP_TOLERANCE_MS ? known : undefined
     return this.target === undefined ? undefined : known
+  }
+
+  /**
+   * Asks the orderers how many blocks the channel has. Resolves with undefined unless a quorum of them is ready, because one that is
+   * recovering or has no leader may still get more. Callers within half an interval share one round of requests.
+   */
+  settledHeight(): Promise<number | undefined> {
+    const now = this.deps.clock.monotonic()
+    if (this.settled === undefined || now - this.settled.at >= HEIGHT_POLL_INTERVAL_MS / 2)
+      this.settled = { at: now, height: this.askAll() }
+    return this.settled.height
   }
 
   committed(): void {
@@ -113,6 +125,19 @@ export class OrdererHeightTracker {
   stop(): void {
     this.polling?.abort()
     this.polling = undefined
+  }
+
+  private async askAll(): Promise<number | undefined> {
+    const { orderers, consenters, clock } = this.deps
+    const bft = consenters?.()
+    const asked = orderers().filter(({ name }) => bft?.names.has(name) ?? true)
+    const late = new AbortController()
+    const timer = clock.setTimer(HEIGHT_POLL_INTERVAL_MS, () => late.abort(), true)
+    const answers = await Promise.allSettled(asked.map(async (orderer) => orderer.chainEnd?.(late.signal)))
+    timer.cancel()
+    const ends = answers.flatMap((answer) => (answer.status === 'fulfilled' && answer.value) || [])
+    const quorum = bft?.quorum ?? Math.floor(asked.length / 2) + 1
+    return ends.filter(({ isReady }) => isReady).length < quorum ? undefined : Math.max(...ends.map(({ height }) => height))
   }
 
   /** A wrong height would never be reached, and on an idle channel nothing else would correct it. */

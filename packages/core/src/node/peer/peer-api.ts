@@ -1,11 +1,13 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
 import type { Membership, SignedData } from '@heddle/api/identity'
+import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
 import type { ProposalResponse } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
+import { seenIn } from '@heddle/client/internal/protocol/seen'
 import { transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import { DeliverService } from '../../flow/deliver/deliver-service.ts'
 import { checkAccess, checkPeerAccess, signerOf, validMember } from '../../flow/endorse/access-control.ts'
@@ -13,6 +15,7 @@ import { notRunning, unknownChannel } from '../errors.ts'
 import type { PublicEndpoint } from '../peer-state.ts'
 import type { Discovery } from './discovery/discovery.ts'
 import type { PeerAdministration } from './endorser-options.ts'
+import { checkSeen } from './gateway/check-position.ts'
 import type { PeerChannel } from './peer-channel.ts'
 import type { PeerNode } from './peer-node.ts'
 import type { ChannelSnapshots } from './snapshots/channel-snapshots.ts'
@@ -137,6 +140,10 @@ export class PeerApi {
       provider: this.provider,
       clock: found.environment.clock,
       authorize: (config, identity) => checkAccess(resource, config, identity),
+      beforeFirstBlock: async () => {
+        const seen = decoded(() => seenIn(envelope))
+        if (seen !== undefined) await checkSeen(found, seen, signal)
+      },
     })
     return retryableUntilMember(found, service.forClient(envelope, signal, onAuthorized))
   }

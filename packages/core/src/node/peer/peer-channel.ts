@@ -139,6 +139,11 @@ export class PeerChannel {
       : undefined
   }
 
+  /** Returns the hash of the block before `number`, if that is one of the newest. */
+  hashBefore(number: number): Uint8Array | undefined {
+    return this.blockStore.height === number ? this.blockStore.lastHash : this.committer.tail.recentBlock(number - 1)?.hash()
+  }
+
   status(): PeerChannelStatus {
     const { committer } = this
     const ordered = committer.running ? (this.catchUpTarget ?? committer.pendingJoinHeight) : undefined

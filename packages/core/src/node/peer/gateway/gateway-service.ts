@@ -28,6 +28,7 @@ import { inject, injectable } from '../../../injection.ts'
 import type { ChannelDirectory } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { eventAt } from './block-events.ts'
+import { checkSeen } from './check-position.ts'
 import {
   assertOrdered,
   awaitQueued,
@@ -254,11 +255,13 @@ export class GatewayService implements GatewayConnection {
         })
       this.admit(resource, peer, identity, refused)
       // Start at the next block to be ordered, and skip blocks that the peer is still catching up on.
-      if (next === undefined) {
-        next = peer.catchUpTarget ?? peer.committed
-        call.onProgress?.(next)
-      }
+      const isLive = next === undefined
+      next ??= peer.catchUpTarget ?? peer.committed
+      // The hash makes a position that reveals a restore. A stream that waits for a transaction has no such position yet.
+      const hash = call.afterTransactionId === undefined ? peer.hashBefore(next) : undefined
+      if (isLive || hash !== undefined) call.onProgress?.(next, hash)
       try {
+        if (call.seen !== undefined) await checkSeen(peer, call.seen, signal)
         for await (const block of peer.ledger.blocks(next, signal, peer.config.membership.identity(identity))) {
           // Check again for each block, because a config update can revoke access.
           this.admit(resource, peer, identity, refused)
