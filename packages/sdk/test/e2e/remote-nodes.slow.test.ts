@@ -85,6 +85,15 @@ describe('a network whose nodes have addresses', () => {
     await one.peer('peer0.org1').reach('main', 1)
   })
 
+  it("asks the orderer's process whether a listener has seen blocks that the channel lacks", async () => {
+    const config = resolveConfig(await definition(), { from: 'code', base: import.meta.url })
+    await prepareNetwork(config)
+    await start(config, ['orderer0.orderer'])
+    const channel = (await start(config, ['peer0.org1'])).gateway('Org1').channel('main')
+    const blocks = channel.blockEvents({ after: `9::::${'0'.repeat(64)}` })[Symbol.asyncIterator]()
+    await expect(blocks.next()).rejects.toThrow('the channel ends at block 0')
+  })
+
   it('deploys chaincode when an organization has no peer here, and approves on its own or is not needed', async () => {
     const given = await definition({
       organizations: ['Org1', { name: 'Org2', peers: 0 }],

@@ -16,7 +16,7 @@ export async function checkSeen(peer: PeerChannel, seen: string, signal: AbortSi
   await checkPosition(peer.channel, position, async (number) => {
     const height = await heightIfBelow(peer, number + 1, signal)
     if (height === undefined) return peer.ledger.block(number)
-    throw wrongLedger(peer.channel, position, `the channel has only ${height} blocks, so the ledger was restored or replaced`)
+    throw wrongLedger(peer.channel, position, `the channel ends at block ${height - 1}, so the ledger was restored or replaced`)
   })
 }
 
