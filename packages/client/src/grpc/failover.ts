@@ -244,7 +244,8 @@ export class Failover {
         const mayMove = next.endpoint.isTrusted || link.abandoned.signal.aborted || isOutage(error)
         if (peer === own && isPeerFault && mayMove && nodes === this.inOrder(channel)) this.moveTo(channel, next)
         if (hasBegun || (error.duty === 'retry' && (!isPeerFault || nodes !== this.inOrder(channel)))) throw error
-        if (refusal === undefined || error.duty === 'retry') refusal = error
+        if (refusal?.code === 'EVENTS_WRONG_LEDGER') continue
+        if (refusal === undefined || error.duty === 'retry' || error.code === 'EVENTS_WRONG_LEDGER') refusal = error
       } finally {
         leave()
       }

@@ -188,9 +188,9 @@ export function describe({ peer: { name }, error: { message } }: PeerFailure): s
 /** Returns the error of a step that no peer has completed. It lists what each one did. */
 export function noPeerError(step: Step, failures: readonly PeerFailure[]): HeddleError {
   const last = [...new Map(failures.map((each) => [each.peer, each])).values()]
-  // An unknown outcome stays unknown, and a refusal counts only if all peers agree.
+  // An unknown outcome stays unknown, and a position stays lost if no peer has served it. Another refusal counts only if all peers agree.
   const { error } =
-    failures.find((each) => each.error.code === 'OUTCOME_UNKNOWN') ??
+    failures.find((each) => each.error.code === 'OUTCOME_UNKNOWN' || each.error.code === 'EVENTS_WRONG_LEDGER') ??
     last.find((each) => each.error.duty !== 'fix-input') ??
     last[0]!
   if (error.duty === 'fix-input' || (last.length === 1 && error === last[0]!.error)) return error
