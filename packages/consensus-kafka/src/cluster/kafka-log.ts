@@ -5,13 +5,7 @@ import { KafkaError } from '../errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'
 import type { Cluster, Leader } from './cluster.ts'
 import { appendError } from './failures.ts'
-import {
-  LEADER_CHECK_DELAY_MS,
-  POSITION_QUERY_WINDOW_MS,
-  REFUSAL_DELAY_MS,
-  SETTINGS_CHECK_INTERVAL_MS,
-  VERIFICATION_WAIT_MS,
-} from './limits.ts'
+import { LEADER_CHECK_DELAY_MS, POSITION_QUERY_WINDOW_MS, SETTINGS_CHECK_INTERVAL_MS, VERIFICATION_WAIT_MS } from './limits.ts'
 import { BATCH_OVERHEAD_BYTES, positionOf } from './record-batch.ts'
 import { decodeProduce, encodeProduce, PRODUCE } from './requests.ts'
 import { Throttle } from './throttle.ts'
@@ -192,10 +186,9 @@ export class KafkaLog implements OrderedLog {
    * @throws LogError LOG_NOT_READY
    */
   private async awaitQuota(): Promise<void> {
-    const { quotaProblem, cluster, stopped } = this
-    if (quotaProblem === undefined) return this.appendThrottle.wait(stopped.signal)
-    await sleep(cluster.environment.clock, REFUSAL_DELAY_MS, stopped.signal, true)
-    throw new LogError('LOG_NOT_READY', quotaProblem)
+    const { quotaProblem, stopped } = this
+    if (quotaProblem !== undefined) throw new LogError('LOG_NOT_READY', quotaProblem)
+    await this.appendThrottle.wait(stopped.signal)
   }
 
   /**

@@ -26,5 +26,3 @@ export const MIN_UPLINK_BYTES_PER_MS = 100
 export const IDLE_CHECK_INTERVAL_MS = 5_000
 /** How long a quota may hold up reads or appends before the orderer is not ready. It is well below a client's submit timeout. */
 export const MAX_THROTTLE_MS = 5_000
-/** The delay before an append is refused because of a quota. The host repeats a refused cut record without a backoff. */
-export const REFUSAL_DELAY_MS = 100

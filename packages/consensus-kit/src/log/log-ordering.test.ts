@@ -1,9 +1,10 @@
 import type { OrderingService } from '@heddle/api'
 import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
+import { LogError } from '@heddle/api/internal/ordering/errors'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import type { OrderedLog } from '@heddle/api/internal/ports/ordered-log'
 import { EnvelopeView } from '@heddle/api/ledger'
-import { seededRandom } from '@heddle/api/utilities'
+import { seededRandom, systemClock } from '@heddle/api/utilities'
 import { expect, it, vi } from 'vitest'
 import { plainProvider, plainSigner } from '../../../core/test/support/channel/plain-identity.fixture.ts'
 import { summarizedRange } from '../../../core/test/support/cost.ts'
@@ -62,4 +63,39 @@ it('cuts and keeps what an orderer of release 0.4 has appended, whatever it cost
   await vi.waitFor(() => expect(reader.store.height).toBe(writer.store.height))
   for (const { store } of [writer, reader]) expect(store.blocks.slice(1).map(({ data }) => data.length)).toEqual([3])
   expect(reader.store.blocks[1]!.hash()).toEqual(writer.store.blocks[1]!.hash())
+})
+
+it('lets the event loop run before it repeats a cut request that the log has refused', async () => {
+  const memory = new MemoryLogs(seededRandom('log')).provider()
+  /** For each append, whether the event loop has run since the previous one. */
+  const appends: boolean[] = []
+  let hasYielded = true
+  const open: typeof memory.open = async (...args) => {
+    const log = await memory.open(...args)
+    const append: OrderedLog['append'] = async (records, signal) => {
+      appends.push(hasYielded)
+      hasYielded = false
+      setImmediate(() => (hasYielded = true))
+      if (appends.length === 1 || appends.length === 6) return log.append(records, signal)
+      throw new LogError('LOG_NOT_READY', 'a quota is used up')
+    }
+    return { ...log, append }
+  }
+  const signer = plainSigner('OrdererMSP', 'orderer', 'orderer0')
+  const host = await openOrdererChannel({
+    channel: 'trade',
+    store: new HeldStore([testGenesis()]),
+    consenter: orderingFromLog({ provider: { ...memory, open }, append: { records: 1 } }),
+    provider: plainProvider,
+    signer,
+    environment: { ...testEnvironment(new Wire().node('orderer0', signer.identity)), clock: systemClock },
+  })
+  await using _ = { [Symbol.asyncDispose]: () => host.stop() }
+  await host.start()
+  // The second record would have cut the batch. The log refuses it, and then three cut requests.
+  const { service } = host as unknown as { service: OrderingService }
+  const envelopes = await Promise.all([transaction({}), transaction({})])
+  const outcomes = await Promise.allSettled(envelopes.map((each) => service.submit(submissionOf(new EnvelopeView(each), 0))))
+  expect(outcomes).toMatchObject([{ value: { blockNumber: 1 } }, { reason: { code: 'ORDER_UNAVAILABLE' } }])
+  expect(appends.slice(3)).toEqual([true, true, true])
 })

@@ -3,6 +3,8 @@ import { HeddleError } from '@heddle/api'
 import { isTransient } from '@heddle/api/internal/model/errors'
 import { LogError } from '@heddle/api/internal/ordering/errors'
 import {
+  LOG_APPEND_INITIAL_BACKOFF_MS,
+  LOG_APPEND_MAX_BACKOFF_MS,
   LOG_MAX_PENDING_BLOCKS,
   LOG_READ_INITIAL_BACKOFF_MS,
   LOG_READ_MAX_BACKOFF_MS,
@@ -79,6 +81,9 @@ export class LogOrdering implements OrderingService {
   private lastDurable: Promise<void> = Promise.resolve()
   /** The block number in this orderer's latest TIME_TO_CUT, or -1. */
   private cutRequestedFor = -1
+  /** Counts the TIME_TO_CUT records that have failed since the log last accepted one. */
+  private cutFailures = 0
+  private cutRetry: Timer | undefined
   private fallback: { readonly timer: Timer; readonly urgent: boolean } | undefined
   /** The number of records in the cutter that have a local submitter. */
   private ownPending = 0
@@ -152,6 +157,7 @@ export class LogOrdering implements OrderingService {
     this.abort.abort()
     this.pacer.stop()
     this.fallback?.timer.cancel()
+    this.cutRetry?.cancel()
     this.records?.stop()
     await this.readLoop
     await this.log?.stop()
@@ -457,11 +463,21 @@ export class LogOrdering implements OrderingService {
     const blockNumber = this.host.tip.number + 1
     this.cutRequestedFor = blockNumber
     this.cutRequests++
-    const failed = (): void => {
+    const failed = (): void => this.retryCut(blockNumber)
+    this.records?.push(cutRequest(this.host.config.sequence, blockNumber, failed, () => (this.cutFailures = 0)))
+  }
+
+  /** A log may refuse a record without any I/O. Asking again at once would then keep the event loop from ever running. */
+  private retryCut(blockNumber: number): void {
+    if (this.abort.signal.aborted || this.cutRequestedFor !== blockNumber) return
+    const retry = (): void => {
+      if (this.cutRequestedFor !== blockNumber) return
       this.cutRequestedFor = -1
-      if (!this.abort.signal.aborted) this.scheduleCut()
+      this.scheduleCut()
     }
-    this.records?.push(cutRequest(this.host.config.sequence, blockNumber, failed))
+    const backoff = backoffDelay(this.cutFailures++, LOG_APPEND_INITIAL_BACKOFF_MS, LOG_APPEND_MAX_BACKOFF_MS)
+    this.cutRetry?.cancel()
+    this.cutRetry = this.host.environment.clock.setTimer(backoff, retry, this.ownPending > 0)
   }
 
   /**
