@@ -60,6 +60,28 @@ describe('the vote log', () => {
     await expect(open(disk)).rejects.toMatchObject({ code: 'BFT_VOTE_LOG_CORRUPT', data: { offset: 32 } })
   })
 
+  it('appends after the last record if a crash has left reserved space and an empty next segment', async () => {
+    const disk = faultyDisk({ random: seededRandom(0) })
+    const first = await open(disk)
+    await first.log.append([round(1)])
+    await first.log.close()
+    disk.replace(FIRST_SEGMENT, Buffer.concat([disk.bytes(FIRST_SEGMENT), Buffer.alloc(100)]))
+    disk.replace('votes/votes-0000000002', new Uint8Array(0))
+    const second = await open(disk)
+    await second.log.append([round(2)])
+    await second.log.close()
+    expect((await open(disk)).records).toEqual([round(1), round(2)])
+  })
+
+  it('refuses a log whose newest segment was deleted', async () => {
+    const disk = memoryDisk()
+    const { log } = await open(disk, () => 0, 1)
+    for (const height of [1, 2]) await log.append([round(height)])
+    await log.close()
+    await disk.remove('votes/votes-0000000002')
+    await expect(open(disk)).rejects.toMatchObject({ code: 'BFT_VOTE_LOG_CORRUPT' })
+  })
+
   it('keeps its votes through a power failure after a process crash interrupted the creation of a segment', async () => {
     for (let seed = 0; seed < 20; seed++) {
       const disk = faultyDisk({ random: seededRandom(seed) })

@@ -1,11 +1,6 @@
 import { SET_ASIDE_FOLDER } from '@heddle/api/internal/files/data-folder'
 import { folderOf } from '@heddle/api/internal/files/path'
-import { DiskError, displayPath, type Environment } from '@heddle/api/utilities'
-
-/** Returns whether a disk could not deliver a file's bytes. A full disk or a missing permission leaves the file intact, and does not count. */
-export function isUnreadable(error: unknown): boolean {
-  return error instanceof DiskError && (error.code === 'DISK_SHORT_READ' || error.data.system === 'EIO')
-}
+import { displayPath, type Environment } from '@heddle/api/utilities'
 
 /**
  * Moves the folder of a damaged log to the node's `set-aside` folder, where it replaces the one that was moved from there before. The
@@ -21,6 +16,7 @@ export async function setAside(
   await disk.remove(target)
   await disk.makeFolder(folderOf(target))
   await disk.rename(folder, target)
+  await disk.syncFolder(folderOf(target))
   await disk.syncFolder(folderOf(folder))
   logger.error({ err: cause, folder: displayPath(disk, target) }, 'the consensus log is damaged, and was set aside')
 }

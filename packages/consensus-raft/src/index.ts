@@ -3,7 +3,6 @@ import {
   raftConsenterOf as consenterOf,
   definePlugin,
   etcdraftMetadata,
-  isUnreadable,
   orderingFromLeader,
   type PluginContext,
   setAside,
@@ -107,7 +106,7 @@ function createConsenter({ node, environment }: PluginContext, options: RaftOpti
 }
 
 function isDamage(error: unknown): boolean {
-  return error instanceof RaftLogError ? ['RAFT_LOG_CORRUPT', 'RAFT_LOG_LOST'].includes(error.code) : isUnreadable(error)
+  return error instanceof RaftLogError && ['RAFT_LOG_CORRUPT', 'RAFT_LOG_LOST'].includes(error.code)
 }
 
 /** A diagram's arrow already says who sends a message to whom. */

@@ -9,7 +9,10 @@ type Readable = Pick<DiskFile, 'size' | 'read'>
 const SHORTAGES: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EAGAIN', 'EINTR', 'EBUSY'])
 const PAGE_BYTES = 4096
 
-/** Returns whether a file could not be opened or read because it is damaged or gone. */
+/**
+ * Returns whether a file could not be opened or read because it is damaged or gone. A denied permission, a full disk and a shortage of
+ * descriptors or memory do not count. Pass it only the errors of reads: a failed write or sync has the same code, and damages nothing stored.
+ */
 export function isUnreadable(error: unknown): error is DiskError {
   if (!(error instanceof DiskError)) return false
   return error.code === 'DISK_FAILED' ? !SHORTAGES.has(error.data.system) : /^DISK_(NOT_FOUND|SHORT_READ)$/.test(error.code)

@@ -1,9 +1,9 @@
-import { type Disk, displayPath, type Frame, type Logger, repairTail, scanFrames } from '@heddle/api/utilities'
+import { classifyTail, type Disk, displayPath, type Frame, type Logger, scanFrames } from '@heddle/api/utilities'
 import type { Entry, HardState, Snapshot } from '../core/types.ts'
 import { RaftLogError } from '../errors.ts'
 import { Kind, type WalFrameHeader, walFrames } from './frame.ts'
 import { type ChannelIdentity, type Checkpoint, decodeCarried, decodeChange, decodeCheckpoint, type LogState } from './record.ts'
-import { corrupt, listSegments, openSegment, type Segment } from './segment.ts'
+import { asCorruption, corrupt, listSegments, openSegment, type Segment } from './segment.ts'
 
 /** A frame's location. Segment and offset are filled in when the frame is written. */
 export interface FrameLocation {
@@ -190,18 +190,18 @@ class Replay {
 }
 
 /**
- * Replays all segments and truncates a torn tail of the last one. Any other damage throws RaftLogError. The returned
- * state is durable.
+ * Replays all segments and truncates a torn tail of the last one. Any other damage, including a file that cannot be
+ * read, throws RaftLogError. The returned state is durable.
  */
 export async function replay(disk: Disk, folder: string, owner: string, logger: Logger): Promise<Replayed> {
   const state = new Replay()
   const older: ClosedSegment[] = []
   const sequences = await listSegments(disk, folder)
   for (const [i, sequence] of sequences.entries()) {
-    const segment = await openSegment(disk, folder, sequence)
+    const segment = await openSegment(disk, folder, sequence).catch(asCorruption)
     try {
       checkHeader(segment, owner, older.at(-1)?.size)
-      const end = await replaySegment(segment, state)
+      const end = await replaySegment(segment, state).catch(asCorruption)
       const isLast = i === sequences.length - 1
       const { size } = segment.file
       // Checkpoints and earlier segments were fully synced, so they cannot be torn.
@@ -211,12 +211,15 @@ export async function replay(disk: Disk, folder: string, owner: string, logger: 
         await segment.file.close()
         continue
       }
-      const tail = await repairTail(segment.file, walFrames(segment.salt), end, end)
+      const tail = await classifyTail(segment.file, walFrames(segment.salt), end, end).catch(asCorruption)
       if (tail === 'corrupt') throw corrupt(segment, end, 'is corrupt')
+      checkComplete(state.channels, displayPath(disk, folder))
+      // Only an intact log is changed. The sync is for frames of a killed process that only the page cache holds.
+      await segment.file.truncate(end)
+      await segment.file.datasync()
       if (tail === 'torn') logger.warn({ file: segment.path, from: end, size }, 'truncated the torn tail of the Raft log')
       // A killed process may not have synced the segment's directory entry. Losing it would lose later appends too.
       await disk.syncFolder(folder)
-      checkComplete(state.channels, displayPath(disk, folder))
       return { channels: state.channels, older, last: segment }
     } catch (error) {
       await segment.file.close()

@@ -1,4 +1,13 @@
-import { type Disk, displayPath, type Frame, type MarkedFile, readFrame, withDurableMark } from '@heddle/api/utilities'
+import {
+  type Disk,
+  displayPath,
+  durableMarkPath,
+  type Frame,
+  type MarkedFile,
+  readFrame,
+  withDurableMark,
+} from '@heddle/api/utilities'
+import { isUnreadable } from '@heddle/consensus-kit'
 import { RaftLogError } from '../errors.ts'
 import { decodeSegmentHeader, MAX_HEADER_BYTES, type SegmentHeader, type WalFrameHeader, walFrames } from './frame.ts'
 
@@ -15,9 +24,9 @@ export function segmentPath(folder: string, sequence: number): string {
   return `${folder}/log-${String(sequence).padStart(10, '0')}`
 }
 
-/** Returns the ascending sequence numbers of a folder's segments and removes temporary files. Throws RAFT_LOG_LOST for a gap. */
+/** Returns the ascending sequence numbers of a folder's segments and removes temporary files. Throws RAFT_LOG_LOST if one is missing. */
 export async function listSegments(disk: Disk, folder: string): Promise<number[]> {
-  const names = await disk.list(folder)
+  const names = await disk.list(folder).catch(asCorruption)
   const temporary = names.filter((name) => /^log-\d{10,}\.new$/.test(name))
   for (const name of temporary) await disk.remove(`${folder}/${name}`)
   if (temporary.length > 0) await disk.syncFolder(folder)
@@ -27,8 +36,10 @@ export async function listSegments(disk: Disk, folder: string): Promise<number[]
     .map(Number)
     .sort((a, b) => a - b)
   const gap = sequences.findIndex((sequence, i) => sequence !== sequences[0]! + i)
-  if (gap >= 0) {
-    const path = displayPath(disk, segmentPath(folder, sequences[0]! + gap))
+  // Without its newest segment, a log looks intact. Only that segment's mark shows the loss.
+  const nextMark = sequences.length > 0 && durableMarkPath(segmentPath(folder, sequences.at(-1)! + 1))
+  if (gap >= 0 || names.some((name) => `${folder}/${name}` === nextMark)) {
+    const path = displayPath(disk, segmentPath(folder, sequences[0]! + (gap >= 0 ? gap : sequences.length)))
     throw new RaftLogError('RAFT_LOG_LOST', `the segment file ${path} is missing`, { path })
   }
   return sequences
@@ -79,6 +90,11 @@ export async function readFrameAt(segment: Segment, offset: number, length: numb
   const frame = await readFrame(segment.file, walFrames(segment.salt), offset)
   if (frame?.length === length) return frame
   throw corrupt(segment, offset, 'does not match its checksum')
+}
+
+/** Rethrows the error of a read. That of a write must not pass through here, because the log on the disk is still intact then. */
+export function asCorruption(cause: unknown): never {
+  throw isUnreadable(cause) ? new RaftLogError('RAFT_LOG_CORRUPT', cause.message, { path: cause.data.path }, { cause }) : cause
 }
 
 export function corrupt(segment: Segment, offset: number, reason: string): RaftLogError {

@@ -220,3 +220,15 @@ const asDisk = (disk: FaultyDisk): Disk => ({
   lock: (folder) => disk.lock(folder),
   realPath: () => undefined,
 })
+
+it('rejects a log whose newest segment was deleted', async () => {
+  const disk = newDisk()
+  const log = await openLog(disk, { segmentBytes: 1 })
+  await log.create(identityOf('a'))
+  for (const term of [1, 2]) await log.append('a', { hardState: { term, vote: 1, commit: 0 }, entries: entries(term, 1, term) })
+  await log.close()
+  const segments = (await disk.list(FOLDER)).filter((name) => name.startsWith('log-'))
+  expect(segments.length).toBeGreaterThan(1)
+  await disk.remove(`${FOLDER}/${segments.at(-1)}`)
+  await expect(openLog(disk)).rejects.toMatchObject({ code: 'RAFT_LOG_LOST' })
+})

@@ -2,7 +2,7 @@ import { findConsenter } from '@heddle/api/internal/channel/consenters'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import { claimEpochFolder } from '../../epoch-folder.ts'
-import { isUnreadable, setAside } from '../../set-aside.ts'
+import { setAside } from '../../set-aside.ts'
 import { BftError } from '../errors.ts'
 import type { VoteRecord } from '../format/records.ts'
 import { MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
@@ -38,7 +38,7 @@ export async function openVotes(deps: OpenVotesDeps): Promise<Votes | undefined>
   const open = () => VoteLog.open({ environment, readFormer, folder, segmentBytes: VOTE_SEGMENT_BYTES, durableTip })
   let damage: unknown
   const found = await open().catch((error: unknown) => {
-    if (!(error instanceof BftError ? error.code === 'BFT_VOTE_LOG_CORRUPT' : isUnreadable(error))) throw error
+    if (!(error instanceof BftError && error.code === 'BFT_VOTE_LOG_CORRUPT')) throw error
     damage = error
   })
   if (!recovery.isRestored && (!found || (found.log.isMissing && mayHaveVoted(host)))) {

@@ -1,15 +1,16 @@
 import { crc32 } from 'node:zlib'
+import { isUnreadable } from '@heddle/api/internal/files/unreadable'
 import {
   classifyTail,
   createSegmentFile,
   displayPath,
+  durableMarkPath,
   type Environment,
   type FrameHeader,
   type FrameLayout,
   Mutex,
   openSegmentFile,
   removeMarkedFile,
-  repairTail,
   SEGMENT_HEADER_BYTES,
   type SegmentFile,
   type SegmentFormat,
@@ -69,15 +70,27 @@ export class VoteLog {
   /**
    * Opens or creates the log, and returns it with the records for the heights after the last durable block.
    *
-   * @throws BftError BFT_VOTE_LOG_CORRUPT or BFT_VOTE_LOG_FORMAT, or DiskError
+   * @throws BftError BFT_VOTE_LOG_CORRUPT, also for a file that cannot be read, or BFT_VOTE_LOG_FORMAT; DiskError
    */
   static async open(options: VoteLogOptions): Promise<{ log: VoteLog; records: VoteRecord[] }> {
     const log = new VoteLog(options)
-    const names = await options.environment.disk.list(options.folder)
+    const names = await options.environment.disk.list(options.folder).catch(asCorruption)
     const indexes = names.flatMap((name) => SEGMENT_NAME.exec(name)?.[1] ?? []).map(Number)
+    // Without its newest segment, a log looks intact. Only that segment's mark shows the loss.
+    const next = indexes.length > 0 && log.path(indexes.at(-1)! + 1)
+    if (next && names.some((name) => `${options.folder}/${name}` === durableMarkPath(next))) {
+      const path = displayPath(options.environment.disk, next)
+      throw new BftError('BFT_VOTE_LOG_CORRUPT', `${path} is missing`, { path })
+    }
     const records: VoteRecord[] = []
     try {
-      for (const index of indexes) await log.replay(index, index === indexes.at(-1), records)
+      let end = 0
+      for (const index of indexes) end = (await log.replay(index, index === indexes.at(-1), records)) ?? end
+      // Only an intact log is changed. The sync is for frames of a killed process that only the page cache holds.
+      await log.current?.file.truncate(end)
+      await log.current?.file.datasync()
+      for (const index of indexes)
+        if (!log.segments.some((each) => each.index === index)) await removeMarkedFile(options.environment.disk, log.path(index))
       // A process crash may have left the last segment's name unsynced. A power failure would then remove all its votes.
       if (indexes.length > 0) await options.environment.disk.syncFolder(options.folder)
     } catch (error) {
@@ -163,26 +176,32 @@ export class VoteLog {
     await current?.file.close()
   }
 
-  private async replay(index: number, isLast: boolean, records: VoteRecord[]): Promise<void> {
+  /** Makes a segment the current one, and returns where its records end. Undefined if its creation was interrupted. It writes nothing. */
+  private async replay(index: number, isLast: boolean, records: VoteRecord[]): Promise<number | undefined> {
     const { disk } = this.options.environment
     const path = this.path(index)
     const corrupt = (offset: number): BftError => {
       const data = { path: displayPath(disk, path), offset }
       return new BftError('BFT_VOTE_LOG_CORRUPT', `${data.path} is corrupt at offset ${offset}`, data)
     }
-    const segment = await openSegmentFile(disk, path, FORMAT, displayPath(disk, path))
-    if (segment === 'torn' && isLast) return disk.remove(path)
+    const segment = await openSegmentFile(disk, path, FORMAT, displayPath(disk, path)).catch(asCorruption)
+    if (segment === 'torn' && isLast) return undefined
     if (typeof segment === 'string') throw corrupt(0)
     await this.closeSegment()
     this.current = segment
     // After a gap, which an interrupted cleanup can leave, only the later segments are complete.
-    if (this.segments.at(-1)?.index !== index - 1) {
-      for (const old of this.segments.splice(0)) await removeMarkedFile(disk, this.path(old.index))
-    }
+    if (this.segments.at(-1)?.index !== index - 1) this.segments.length = 0
     this.segments.push({ index, base: segment.base })
     this.nextBase = Math.max(this.nextBase, segment.base)
-    const { file } = segment
-    const layout = frameLayout(segment.salt)
+    const { end, tail } = await this.read(segment, records).catch(asCorruption)
+    // Earlier segments were synced completely, but may end with reserved space.
+    if (isLast ? tail === 'corrupt' : tail !== 'unwritten') throw corrupt(end)
+    return end
+  }
+
+  /** Adds a segment's records, and returns where its intact frames end and what follows them. */
+  private async read({ file, salt }: SegmentFile, records: VoteRecord[]) {
+    const layout = frameLayout(salt)
     let end = SEGMENT_HEADER_BYTES
     for await (const each of scanFrames(file, layout, end)) {
       for (const record of decodeRecords(each.body, this.options.readFormer)) {
@@ -191,14 +210,17 @@ export class VoteLog {
       }
       end = each.end
     }
-    // Earlier segments were synced completely, but may end with reserved space.
-    const isDamaged = !isLast && (await classifyTail(file, layout, end, end)) !== 'unwritten'
-    if (isDamaged || (await repairTail(file, layout, end, end)) === 'corrupt') throw corrupt(end)
+    return { end, tail: await classifyTail(file, layout, end, end) }
   }
 
   private path(index: number): string {
     return `${this.options.folder}/votes-${String(index).padStart(10, '0')}`
   }
+}
+
+/** Rethrows the error of a read. That of a write must not pass through here, because the votes on the disk are still intact then. */
+function asCorruption(cause: unknown): never {
+  throw isUnreadable(cause) ? new BftError('BFT_VOTE_LOG_CORRUPT', cause.message, { path: cause.data.path }, { cause }) : cause
 }
 
 function frame(body: Uint8Array, durable: number, salt: number): Uint8Array[] {
