@@ -67,7 +67,7 @@ export class ClusterNode {
   /** Name in its certificate. */
   certificate: string
   /** What the node must recover from at its next start. */
-  recovery: Pick<Recovery, 'isRestored' | 'lost'> | undefined
+  recovery: (Pick<Recovery, 'isRestored' | 'lost'> & { readonly copiedHeight?: number }) | undefined
   /** Returns whether a message from this node to another is lost. */
   loses: (message: WireMessage, to: string) => boolean = () => false
   private readonly cluster: Cluster

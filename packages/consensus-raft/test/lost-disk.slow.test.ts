@@ -90,16 +90,39 @@ describe('a lost disk', () => {
     await cluster.submit(victim, 'without the other')
   })
 
-  it('a consenter that lost only its Raft folder detects the loss from its own blocks', async () => {
+  it('a consenter that lost only its Raft folder counts as restored, and keeps its id', async () => {
     await started()
     const victim = await cluster.follower()
     await cluster.submit(victim, 'before')
     await victim.stop()
     for (const name of await victim.disk.list('raft')) await victim.disk.remove(`raft/${name}`)
-    await victim.start()
-    expect(victim.raft).toMatchObject({ silent: 'lost-log', role: 'none' })
-    await rejoin(victim)
+    const leader = await cluster.leader()
+    await leader.stop()
+    // The second start finds the blank log that the first has created.
+    for (let i = 0; i < 2; i++) {
+      await victim.stop()
+      await victim.start()
+      expect(victim.raft).toMatchObject({ silent: 'recovering', role: 'none' })
+    }
+    await leader.start()
+    await until(WAIT_TIMEOUT_MS, () => victim.raft.leader !== 0, 'the consenter to rejoin')
+    expect(victim.raft.node).toBe(Number(victim.name.at(-1)) + 1)
+    await leader.stop()
+    await cluster.submit(victim, 'back')
     expect(await cluster.agree()).toEqual(['before', 'back'])
+  })
+
+  it('a consenter that was added later also counts as restored without its Raft folder', async () => {
+    await started()
+    const victim = await cluster.follower()
+    await rejoin(victim)
+    await victim.stop()
+    await victim.disk.remove('raft')
+    await victim.start()
+    expect(victim.raft.silent).toBe('recovering')
+    await until(WAIT_TIMEOUT_MS, () => victim.raft.leader !== 0, 'the consenter to rejoin')
+    await cluster.submit(victim, 'again')
+    expect(victim.raft.node).toBe(4)
   })
 
   it('a leader that lost its disk does not become leader again', async () => {

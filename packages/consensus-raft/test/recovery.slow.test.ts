@@ -1,8 +1,9 @@
-import { seededRandom } from '@heddle/api/utilities'
+import { seededRandom, silentLogger } from '@heddle/api/utilities'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
+import { WriteAheadLog } from '../src/log/write-ahead-log.ts'
 import type { WireMessage } from '../src/messages/message.ts'
-import { Cluster, type ClusterNode, consenterOf, WAIT_TIMEOUT_MS } from './cluster.fixture.ts'
+import { CHANNEL, Cluster, type ClusterNode, consenterOf, WAIT_TIMEOUT_MS } from './cluster.fixture.ts'
 
 let cluster: Cluster
 
@@ -89,6 +90,31 @@ describe('a restored consenter', () => {
     await pending
     await cluster.submit(victim, 'after')
     expect((await cluster.agree()).filter((text) => text !== 'uncommitted')).toEqual(['before', 'after'])
+  })
+})
+
+describe('a consenter that was moved while it was behind', () => {
+  it('asks the others again once it knows that another such consenter does not lead', async () => {
+    const [leader, first, second] = await started(5)
+    for (const node of [first, second]) {
+      node.recovery = { isRestored: false, lost: undefined, copiedHeight: node.host.height }
+      await node.kill()
+    }
+    await cluster.submit(leader, 'meanwhile')
+    const nonces = new Set<number>()
+    first.loses = (message) => {
+      if (message.kind === 'state-request') nonces.add(message.nonce)
+      return false
+    }
+    // Without requests of its own, the second never finishes.
+    second.loses = ({ kind }) => kind === 'state-request'
+    await first.start()
+    await waitFor(() => first.raft.silent === 'recovering' && isWaitingFor(first, second))
+    await second.start()
+    await waitFor(() => first.raft.leader !== 0)
+    expect([nonces.size, second.raft.silent]).toEqual([2, 'recovering'])
+    await cluster.submit(first, 'after')
+    expect(await cluster.agree()).toEqual(['before', 'meanwhile', 'after'])
   })
 })
 
@@ -326,6 +352,20 @@ describe('a recovery that follows another before any block', () => {
     await cluster.change(b, (consenters) => consenters.filter(({ host }) => host !== a.name))
     await cluster.change(b, (consenters) => [...consenters, consenterOf(a.name)])
     await waitFor(() => a.raft.leader !== 0)
+  })
+
+  it('does not let an excluded survivor take the log that it has removed for a lost one', async () => {
+    const [a] = await stopped()
+    await recoverAll([a])
+    await cluster.submit(await cluster.leader(), 'alone')
+    await a.stop()
+    const environment = { disk: a.disk, random: seededRandom(0), clock: cluster.clock, logger: silentLogger, metrics: a.metrics }
+    const log = await WriteAheadLog.open({ environment, folder: 'raft', owner: a.name })
+    await log.remove(CHANNEL)
+    await log.close()
+    await a.start()
+    expect(a.raft.silent).not.toBe('recovering')
+    expect((await cluster.attempt(a, 'fork')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
   })
 
   it('does not let the survivors of both lead if they start together', async () => {

@@ -82,6 +82,8 @@ const MAX_OWNER_LENGTH = 200
  * (copied to the current segment), so that they do not keep old segments alive forever.
  */
 export class WriteAheadLog {
+  /** Whether nothing had ever been written to the log when it was opened. A log whose channels were all removed is not blank. */
+  readonly wasBlank: boolean
   private readonly deps: WriteAheadLogDeps
   private readonly options: Required<WriteAheadLogOptions>
   private readonly lock: { release(): Promise<void> }
@@ -112,6 +114,7 @@ export class WriteAheadLog {
     { channels, older }: Replayed,
     segment: Segment,
   ) {
+    this.wasBlank = segment.sequence === 1 && segment.file.size === segment.start
     this.deps = deps
     this.options = options
     this.lock = lock

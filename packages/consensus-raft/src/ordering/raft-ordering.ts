@@ -28,7 +28,7 @@ import {
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
 import { contactAll, haltIfDiverged, hasChainContinued, isExcludedOnPeers, isProvisional } from '../recovery/exclusion.ts'
-import { keepsLog, LogRecovery } from '../recovery/log-recovery.ts'
+import { hasLostLog, keepsLog, LogRecovery } from '../recovery/log-recovery.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { RaftError } from './errors.ts'
 import { type ExclusionCheck, MessageDispatcher } from './message-dispatcher.ts'
@@ -121,12 +121,11 @@ export class RaftOrdering implements LeaderDriver {
     if (genesisNumber > 0 && log.isForeign(channel, genesisHash)) await log.remove(channel)
     if (this.state !== 'new') return
     this.useLog(log.stored(channel, genesisHash))
-    const { recovery, tip } = this.host
+    const { recovery } = this.host
     if (recovery.isPending && keepsLog(this.host, this.stored, this.own)) await recovery.complete()
     if (this.state !== 'new') return
     this.state = 'serving'
-    // Before Raft's first block, a channel may be new to this node. If it is not, the others say so when it probes them.
-    const isLost = this.deps.wasDamaged && this.stored === undefined && this.ownId !== 0 && readBlockMetadata(tip) !== undefined
+    const isLost = this.stored === undefined && hasLostLog(this.host, this.ownId, log, this.deps.wasDamaged)
     const startup = recovery.isPending || isLost ? this.recover(isLost) : this.checkExclusion()
     this.startup = startup.catch((error) => this.fail(error))
     await this.join()
@@ -319,6 +318,7 @@ export class RaftOrdering implements LeaderDriver {
       options: this.options,
       consenters: () => this.consenters,
       own: () => this.own,
+      formerLog: own,
       chainDurable: () => this.pipeline.chainDurable(),
     })
     if (isLost && !this.host.recovery.isRestored) await this.host.recovery.reportLoss(this.stopping.signal)

@@ -3,7 +3,14 @@ import type { ChannelHost } from '@heddle/consensus-kit'
 import { type BlockFollower, uniqueNumber } from '@heddle/consensus-kit'
 import { RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
-import { blockMetadata, type ConsenterSet, EXCLUDED, type RaftMember, readBlockMetadata } from '../membership/consenters.ts'
+import {
+  blockMetadata,
+  type ConsenterSet,
+  EXCLUDED,
+  initialConsenterIds,
+  type RaftMember,
+  readBlockMetadata,
+} from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
 import type { ClusterLink } from '../ordering/cluster-link.ts'
@@ -21,6 +28,8 @@ export interface LogRecoveryDeps {
   readonly consenters: () => ConsenterSet
   /** Returns this node's entry in `consenters`, if the configuration lists it. */
   readonly own: () => RaftMember | undefined
+  /** The log with which the node has started, if any. */
+  readonly formerLog: StoredLog | undefined
   /** Resolves when the blocks up to the tip are durable, and rejects if they cannot be stored. */
   readonly chainDurable: () => Promise<void>
 }
@@ -37,6 +46,23 @@ export function keepsLog({ recovery, tip }: ChannelHost, stored: StoredLog | und
   if (own === undefined) return true
   const lastIndex = stored?.entries.at(-1)?.index ?? stored?.snapshot?.index ?? 0
   return stored?.identity.member === own.id && lastIndex >= (readBlockMetadata(tip)?.raftIndex ?? 0)
+}
+
+/**
+ * Returns whether a node that has no log for a channel must have lost one. That takes a write-ahead log that is damaged or blank as a whole.
+ * A node removes a single channel's log itself when a recovery excludes it. If it then counted as restored, and its chain named no other
+ * consenter, it would start a second history.
+ *
+ * @param id the node's consenter id, or 0
+ */
+export function hasLostLog(host: ChannelHost, id: number, log: WriteAheadLog, wasDamaged: boolean): boolean {
+  const { recovery, tip, genesisConfig } = host
+  // Before Raft's first block, a channel may be new to this node. If it is not, the others say so when it probes them.
+  if (id === 0 || readBlockMetadata(tip) === undefined) return false
+  if (wasDamaged) return true
+  // A new node also has blocks and no log, as has one that was restored or imported, or that has just joined from a config block.
+  const mayHaveJoined = tip.number === tip.lastConfig && !initialConsenterIds(genesisConfig).ids.includes(id)
+  return log.wasBlank && !recovery.wasEmpty && !recovery.isPending && !mayHaveJoined
 }
 
 /** How a recovery ends: with a new log, or with whatever log the node has. */
@@ -56,10 +82,12 @@ type Outcome = (LogStart & { readonly id: number }) | 'unchanged'
  */
 export class LogRecovery {
   private readonly deps: LogRecoveryDeps
-  private readonly nonce: number
+  private nonce: number
   /** Both by certificate, because the ids change. */
   private readonly states = new Map<string, StateReport>()
   private readonly logs = new Map<string, Reports>()
+  /** The certificates of the consenters that were not participating at some time before all reports in `logs` were requested. */
+  private readonly idle = new Set<string>()
   /** The consenter ids after a majority recovery, once this node has the longest chain. */
   private agreedPlan: ConsenterIds | undefined
   private waitingFor: readonly string[] = []
@@ -157,18 +185,21 @@ export class LogRecovery {
   }
 
   private async rejoin(): Promise<Outcome | undefined> {
-    const { host, follower, link, logger } = this.deps
+    const { host, follower, formerLog, link, logger } = this.deps
     const { id } = this.self!
     const others = this.others()
     if (readBlockMetadata(host.tip) === undefined && others.every(({ certificate }) => this.states.get(certificate)?.isNew))
       return 'unchanged'
+    if (host.recovery.isCopy) this.noteIdle(others)
     const reports = new Map<number, Reports>()
     for (const other of others) {
       const found = this.logs.get(other.certificate)
       if (found?.latest.id === other.id) reports.set(other.id, found)
     }
     const ids = others.map((other) => other.id)
-    const state = rejoinState(id, ids, reports, this.hasLeader)
+    const idle = others.flatMap((other) => (this.idle.has(other.certificate) ? other.id : []))
+    const formerTerm = formerLog?.identity.member === id ? formerLog.hardState?.term : undefined
+    const state = rejoinState(id, ids, reports, { hasLeader: this.hasLeader, idle, formerTerm })
     this.waitingFor =
       'waitingFor' in state ? state.waitingFor.map((member) => link.names.nameOf(member) ?? `consenter ${member}`) : []
     if ('waitingFor' in state) return undefined
@@ -178,6 +209,22 @@ export class LogRecovery {
     if (host.tip.number < block || this.self?.id !== id) return undefined
     logger.info({ consenter: id, block }, 'the restored orderer has caught up and participates again')
     return { ...state, id }
+  }
+
+  /**
+   * Records the consenters that answer without a log, as one does that is recovering too. Such a node may have led until just before its
+   * answer, so the reports that the others have given so far no longer count.
+   */
+  private noteIdle(others: readonly RaftMember[]): void {
+    for (const { certificate } of others) {
+      const state = this.states.get(certificate)
+      // A node with a leader or a fingerprint belongs to a majority recovery, or is about to.
+      const isIdle = state !== undefined && state.log === undefined && !state.hasLeader && state.fingerprint === 0
+      if (!isIdle || this.idle.has(certificate) || this.logs.has(certificate)) continue
+      this.idle.add(certificate)
+      this.logs.clear()
+      this.nonce = uniqueNumber(this.deps.host.environment)
+    }
   }
 
   /** Starts a new log from the chain, once all survivors have the same chain and agree on which consenters are lost. */

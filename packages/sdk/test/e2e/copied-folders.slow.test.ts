@@ -21,6 +21,7 @@ afterEach(async () => {
 async function start(ordering: string, orderers: number): Promise<void> {
   const [organizations, chaincodes] = [[{ name: 'Org1', peers: 2 }], { asset: { chaincode: asset } }]
   network = await createNetwork({ organizations, ordering, orderers, storage: { folder }, log: { level: 'silent' }, chaincodes })
+  await expectRecovered()
   await put('a')
 }
 
@@ -38,6 +39,11 @@ const all = (nodes: readonly { start(): Promise<unknown>; stop(): Promise<unknow
 async function copy(path: string): Promise<() => Promise<void>> {
   await cp(path, `${path}-copy`, { recursive: true, preserveTimestamps: true })
   return () => rm(path, { recursive: true }).then(() => rename(`${path}-copy`, path))
+}
+
+/** Under BFT, a transaction has an unknown outcome if most orderers refuse it because they are still recovering, and then order it. */
+async function expectRecovered(): Promise<void> {
+  for (const { name } of network.orderers) await expect.poll(() => statusOf(name).recovery).toBeUndefined()
 }
 
 async function expectReady(node = FIRST): Promise<void> {
@@ -60,6 +66,31 @@ it.each([
 })
 
 it.each([
+  ['solo', 1, 0],
+  ['raft', 1, 0],
+  ['raft', 3, 1],
+  ['raft', 5, 2],
+  ['bft', 4, 1],
+  ['bft', 7, 2],
+])('resumes after a move of orderers that were killed: %s with %i, of which %i are behind', async (ordering, count, behind) => {
+  await start(ordering, count)
+  for (const orderer of network.orderers.slice(count - behind)) {
+    await orderer.kill()
+    await put(orderer.name)
+  }
+  await Promise.all(network.orderers.map((orderer) => orderer.kill()))
+  await network.stop()
+  await (await copy(folder))()
+  await start(ordering, count)
+  // A BFT consenter that was behind abstains for four blocks.
+  await put('b', 'c', 'd')
+  for (const { name } of network.orderers) await expectReady(name)
+  // Every quorum now needs those that were behind.
+  await all(network.orderers.slice(0, behind), 'stop')
+  await put('e')
+})
+
+it.each([
   ['raft', 3],
   ['bft', 4],
 ])('keeps the votes of moved consenters that had not stored the last block: %s', async (ordering, count) => {
@@ -71,6 +102,7 @@ it.each([
   await all(network.orderers, 'stop')
   for (const rollBack of rollBacks) await rollBack()
   await all(network.orderers, 'start')
+  await expectRecovered()
   await put('c')
 })
 
@@ -98,9 +130,13 @@ it.each(['solo', 'raft'])(
   },
 )
 
-async function flipBit(path: string): Promise<void> {
+async function segmentIn(path: string): Promise<string> {
   const names = await readdir(path, { recursive: true })
-  const file = join(path, names.find((name) => /(^|\/)(log|votes)-\d+$/.test(name))!)
+  return join(path, names.find((name) => /(^|\/)(log|votes)-\d+$/.test(name))!)
+}
+
+async function flipBit(path: string): Promise<void> {
+  const file = await segmentIn(path)
   const bytes = await readFile(file)
   bytes[100]! ^= 1
   await writeFile(file, bytes)
@@ -112,6 +148,7 @@ const LOSSES: Record<string, Loss> = {
   'an old copy of its log': copy,
   'a damaged log': async (log) => () => flipBit(log),
   'no log': async (log) => () => rm(log, { recursive: true }),
+  'no segment in its log': async (log) => async () => rm(await segmentIn(log)),
   'an empty disk': async () => () => rm(pathOf(FIRST), { recursive: true }),
 }
 
@@ -128,10 +165,16 @@ async function startWith(loss: string, ordering: string, count: number): Promise
   await orderer.start()
 }
 
-it.each(Object.keys(LOSSES).slice(0, 3))('lets a Raft consenter with %s vote again by itself', async (loss) => {
+it.each(Object.keys(LOSSES).slice(0, -1))('lets a Raft consenter with %s vote again by itself', async (loss) => {
   await startWith(loss, 'raft', 3)
   await expectReady()
   await network.orderers[1]!.stop()
+  await put('d')
+})
+
+it('lets the only Raft consenter continue without its log', async () => {
+  await startWith('no log', 'raft', 1)
+  await expectReady()
   await put('d')
 })
 
