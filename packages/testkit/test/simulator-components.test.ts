@@ -344,6 +344,23 @@ describe('block files on the simulated disk', () => {
     }
   })
 
+  // Found by seed 50 of the Raft simulation.
+  it("does not leave a file's durable mark without the file, which would look like lost blocks", async () => {
+    for (let seed = 0; seed < 40; seed++) {
+      const it = machine(seed, { journal: false })
+      for (let life = 0; life < 2; life++) {
+        const opening = BlockFileStore.open(location({ ...it.mount(), syncFolder: () => new Promise(() => {}) }, seed))
+        void opening.then((store) => store.append(genesis))
+        await it.scheduler.run(it.scheduler.now + 1_000)
+        it.kill()
+      }
+      expect(it.disk.list('ledgers/c/blocks')).toContain('blocks-000000')
+      it.crash()
+      const last = it.mount()
+      await it.run(async () => expect((await BlockFileStore.open(location(last, seed))).height).toBe(0))
+    }
+  })
+
   // Found by seed 2 of the solo simulation, with an index that survives.
   it("does not index a killed process's block before it is durable", async () => {
     let lost = 0

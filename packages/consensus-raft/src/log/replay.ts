@@ -214,12 +214,12 @@ export async function replay(disk: Disk, folder: string, owner: string, logger: 
       const tail = await classifyTail(segment.file, walFrames(segment.salt), end, end).catch(asCorruption)
       if (tail === 'corrupt') throw corrupt(segment, end, 'is corrupt')
       checkComplete(state.channels, displayPath(disk, folder))
+      // A killed process may not have synced the segment's directory entry. Losing it would lose later appends too, and its mark must not outlast it.
+      await disk.syncFolder(folder)
       // Only an intact log is changed. The sync is for frames of a killed process that only the page cache holds.
       await segment.file.truncate(end)
       await segment.file.datasync()
       if (tail === 'torn') logger.warn({ file: segment.path, from: end, size }, 'truncated the torn tail of the Raft log')
-      // A killed process may not have synced the segment's directory entry. Losing it would lose later appends too.
-      await disk.syncFolder(folder)
       return { channels: state.channels, older, last: segment }
     } catch (error) {
       await segment.file.close()

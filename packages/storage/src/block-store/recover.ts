@@ -48,6 +48,9 @@ export async function recover(
     at = tip.segment
     offset = tip.end
   }
+  // A killed process may not have synced the last file's directory entry. Losing the entry would lose later appends too. This comes before
+  // the file gets a durable mark, which would pass for that of a lost file.
+  if (at < segmentCount) await disk.syncFolder(folder)
   let last: Segment | undefined
   try {
     for (; at < segmentCount; at++, offset = SEGMENT_HEADER_BYTES) {
@@ -101,8 +104,6 @@ export async function recover(
           'truncated the torn tail of a block file',
         )
     }
-    // A killed process may not have synced the last file's directory entry. Losing the entry would lose later appends too.
-    if (last !== undefined) await disk.syncFolder(folder)
     return { height, lastHash, last }
   } catch (error) {
     await last?.file.close()

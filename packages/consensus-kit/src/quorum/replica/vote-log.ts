@@ -86,13 +86,13 @@ export class VoteLog {
     try {
       let end = 0
       for (const index of indexes) end = (await log.replay(index, index === indexes.at(-1), records)) ?? end
+      // A process crash may have left the last segment's name unsynced. A power failure would then remove all its votes, or leave only its mark.
+      if (indexes.length > 0) await options.environment.disk.syncFolder(options.folder)
       // Only an intact log is changed. The sync is for frames of a killed process that only the page cache holds.
       await log.current?.file.truncate(end)
       await log.current?.file.datasync()
       for (const index of indexes)
         if (!log.segments.some((each) => each.index === index)) await removeMarkedFile(options.environment.disk, log.path(index))
-      // A process crash may have left the last segment's name unsynced. A power failure would then remove all its votes.
-      if (indexes.length > 0) await options.environment.disk.syncFolder(options.folder)
     } catch (error) {
       await log.close()
       throw error
