@@ -5,12 +5,12 @@ export class BlockStoreError extends errorFamily('BlockStoreError', {
   LEDGER_BLOCK_CORRUPT: {
     duty: 'tell-operator',
     meaning:
-      'A stored block does not match its checksum, number or hash chain. Stop the node, move its ledger folder aside and let it fetch the chain from other nodes.',
+      'A stored block does not match its checksum, number or hash chain. A node repairs it from other nodes when it reads the block, and a stopped node when it starts.',
   },
   LEDGER_BLOCKS_LOST: {
     duty: 'tell-operator',
     meaning:
-      'Blocks that were stored durably are missing from the block files: the disk lost acknowledged writes, or an older copy was restored. Restore the files, or fetch the chain from other nodes.',
+      'Blocks that were stored durably are missing from the block files: the disk lost acknowledged writes, or an older copy was restored. Start or restart the node, which fetches them from other nodes.',
   },
   LEDGER_FORMAT_UNKNOWN: {
     duty: 'tell-operator',

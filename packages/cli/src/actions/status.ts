@@ -142,7 +142,7 @@ function warningsOf({ channel, config, status }: ChannelView, now: number): Reme
       )
     if (isFollower === true && isConsenter === false)
       warn(`${name} follows the chain; go on only if it should be a consenter`, consenterStep(channel, 'add', node))
-    if (node.scrubFindings !== undefined) warn(`the scrub of ${name} has found: ${node.scrubFindings}`)
+    if (node.scrubFindings !== undefined) warn(`the scrub of ${name} has found in its last two passes: ${node.scrubFindings}`)
     if (missingPrivateData.length > 0)
       warn(
         `${name} lacks private data of ${missingPrivateData.join(', ')}, and keeps asking the other members for it`,

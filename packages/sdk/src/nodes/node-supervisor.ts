@@ -28,6 +28,7 @@ import { ChannelObserverToken } from '../status/channel-observer.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeDepsToken } from './node-deps.ts'
 import { CLOSED_REPAIR, ClosedRepairToken, RestartToken } from './scrubbing.ts'
+import { SelfRestart } from './self-restart.ts'
 
 /** Each store may turn out to be damaged in turn. */
 const MAX_REPAIRS_AT_START = 5
@@ -39,6 +40,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   readonly disk: DiskWatch
   protected readonly deps: D
   protected readonly lifecycle: NodeLifecycle
+  protected readonly selfRestart: SelfRestart
   protected readonly channelScopes = new Map<string, Scope>()
   /** Undefined while the node is stopped. */
   protected scope: Scope | undefined
@@ -52,6 +54,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   private rotateSigner: ((member: Member) => void) | undefined
   private openedTransport: Transport | undefined
   private isDropped = false
+  /** Counts the calls of `stop`, after which a restart that was under way must not be repeated. */
+  private stops = 0
   private restarting = Promise.resolve()
 
   constructor(deps: D, name: string, role: NodeScope['role'], member: Member) {
@@ -64,6 +68,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     const { folder } = deps.scope.get(Context.Config)
     const environment = { clock: deps.scope.get(Tokens.Clock), logger: deps.scope.get(Tokens.Logger).child({ node: name }) }
     this.disk = new DiskWatch(folder === undefined ? undefined : new DataFolder(folder).node(name), environment)
+    this.selfRestart = new SelfRestart(environment, () => this.restart())
   }
 
   /** Calls `openScope` and `ownNode`, starts the node, sets `current` and opens the channels. */
@@ -114,7 +119,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
 
   /** What the node is doing to start; undefined if it is stopped or has started. */
   get starting(): string | undefined {
-    if (this.scope === undefined) return undefined
+    const { failure } = this.selfRestart
+    if (this.scope === undefined) return failure && `trying to restart, which has failed: ${failure}`
     for (const scope of this.channelScopes.values())
       if (scope.find(ClosedRepairToken)) return scope.get(ClosedRepairToken).activity
     return this.scope === this.startingScope ? this.activity : undefined
@@ -138,6 +144,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   }
 
   async stop(): Promise<void> {
+    this.stops++
+    this.selfRestart.cancel()
     await awaitAll([this.disk.cancel(), this.lifecycle.stop(() => this.shutDown()), this.restarting])
   }
 
@@ -198,10 +206,12 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     if (genesis !== undefined) scope.set(Context.Genesis, genesis)
     scope.set(RestartToken, () => {
       if (this.scope !== parent) return
-      const { logger, disk } = parent.get(Tokens.Environment)
-      this.restart().catch((err: NodeJS.ErrnoException) => {
-        logger.error({ err }, 'failed to restart')
-        if (err.code !== 'NODE_STOPPED') this.disk.resumeAfter(err, disk, () => this.restart())
+      const { logger } = parent.get(Tokens.Environment)
+      const { stops } = this
+      this.restart().catch((err: unknown) => {
+        if (this.stops !== stops) return
+        logger.error({ err }, 'failed to restart the node; trying again')
+        this.selfRestart.request('a repair needs another start')
       })
     })
     this.channelScopes.set(name, scope)

@@ -41,8 +41,8 @@ import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
 import type { OtherNodes } from './peer-serving.ts'
 import { HostedServicesToken, OtherNodesToken, PEER_CHANNEL_INPUTS, PEER_CHANNEL_SERVING } from './peer-serving.ts'
+import { isStateBehind } from './self-restart.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
-import { StateCatchUp } from './state-catch-up.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps, OtherNodes {
@@ -63,7 +63,6 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   services: readonly HostedService[] = []
   private preloader: ChaincodePreloader | undefined
   private publicEndpoint: PublicEndpoint | undefined
-  private readonly catchUp: StateCatchUp
   private readonly joinMutex = new Mutex()
   /** The channels whose ledgers are being opened. */
   private readonly opening = new Map<string, Promise<void>>()
@@ -72,7 +71,6 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     super(deps, name, 'peer', member)
     this.organization = organization
     const environment = { clock: deps.scope.get(Tokens.Clock), logger: deps.scope.get(Tokens.Logger).child({ node: name }) }
-    this.catchUp = new StateCatchUp(environment, () => this.restart())
     this.chaincodes = new PeerChaincodes({
       organization,
       ...environment,
@@ -80,11 +78,6 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       settled: () => this.lifecycle.settled,
       loader: () => this.current && this.scope?.get(ChaincodeLoaderToken),
     })
-  }
-
-  override stop(): Promise<void> {
-    this.catchUp.cancel()
-    return super.stop()
   }
 
   channel(name: string): PeerChannel | undefined {
@@ -238,7 +231,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       void state.unusable?.then((error) => committer.halt(error))
       committer.failed.catch((error: unknown) => {
         this.onHalt(parent, error)
-        if (this.scope === parent) this.catchUp.onHalt(error)
+        if (this.scope === parent && isStateBehind(error)) this.selfRestart.request('the state database has lost data')
       })
       await scope.add(PEER_CHANNEL_SERVING)
     } catch (error) {

@@ -68,7 +68,9 @@ export class ScrubRecord {
   addFinding(finding: string, store?: DerivedStore): Promise<void> {
     const { found = [], damaged = [] } = this.data
     return this.update({
-      found: [...new Set([...found, finding])].slice(0, MAX_FINDINGS),
+      found: [
+        ...new Set([...found, store === undefined ? finding : `${finding} (the ${store} is rebuilt from the blocks)`]),
+      ].slice(0, MAX_FINDINGS),
       ...(store && { damaged: [...new Set([...damaged, store])], position: undefined }),
       ...(store === 'state' && { mustValidate: 'now' }),
     })
@@ -83,7 +85,7 @@ export class ScrubRecord {
   /** Discards a store that was found to be damaged, before it is opened. The ledger then rebuilds it from the blocks. */
   async discardIfDamaged(store: DerivedStore, discard: () => Promise<unknown> | undefined, logger: Logger): Promise<void> {
     if (this.data.damaged?.includes(store) !== true) return
-    logger.warn({ store, found: this.data.found }, 'discarding a damaged store, and rebuilding it from the blocks')
+    logger.warn({ store }, 'discarding a damaged store, and rebuilding it from the blocks')
     await discard()
     const { damaged, rebuilds = 0 } = this.data
     await this.update({ damaged: damaged!.filter((each) => each !== store), rebuilds: rebuilds + 1 })

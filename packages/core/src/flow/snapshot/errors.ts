@@ -8,7 +8,8 @@ export class SnapshotError extends errorFamily('SnapshotError', {
   },
   SNAPSHOT_DAMAGED: {
     duty: 'fix-input',
-    meaning: 'A file of the snapshot does not match its hash or is malformed. Copy the snapshot again, or take another.',
+    meaning:
+      "A file of the snapshot does not match its hash or is malformed. Copy the snapshot again, or take another. If it is in a peer's folder `base`, replace those files with an intact snapshot of the same block, or restore the peer.",
   },
   SNAPSHOT_FOREIGN: {
     duty: 'fix-input',

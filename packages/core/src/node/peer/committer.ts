@@ -257,7 +257,7 @@ export class Committer {
       { err: cause, block },
       isSystemFailure(cause)
         ? 'channel halted until the node has reopened its stores'
-        : 'channel halted; fix the cause and restart the node',
+        : 'channel halted; unless the node now restarts by itself, fix the cause and restart it',
     )
     this.metrics.halted()
     this.queue.length = 0

@@ -123,7 +123,7 @@ export function isPlainWord(word: string): boolean {
 
 /** Returns what a node reports of its scrub. */
 export function scrubDetails(scrub: ScrubStatus | undefined): NodeDetails {
-  return { scrubbedAt: scrub?.lastPassAt, scrubFindings: scrub && [...scrub.found, ...scrub.lastFound].join('; ') }
+  return { scrubbedAt: scrub?.lastPassAt, scrubFindings: scrub && [...scrub.found, ...scrub.lastFound].join(' | ') }
 }
 
 /** The words for the failures of a request that say more than silence does, by error code. */

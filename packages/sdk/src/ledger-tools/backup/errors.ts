@@ -8,7 +8,8 @@ export class BackupError extends errorFamily('BackupError', {
   },
   BACKUP_SOURCE_DAMAGED: {
     duty: 'tell-operator',
-    meaning: 'A file of the node is damaged or missing, so a backup of it could not be restored. Keep the earlier backups.',
+    meaning:
+      'A file of the node is damaged or missing, so a backup of it could not be restored. Keep the earlier backups. Back up again after the node has repaired the file, which its next scrub does at the latest.',
   },
   BACKUP_SOURCE_CHANGED: { duty: 'retry', meaning: 'The node pruned its blocks or left a channel during the backup.' },
   BACKUP_DAMAGED: {

@@ -289,7 +289,7 @@ export class GatewayService implements GatewayConnection {
     const why =
       names === ''
         ? `no peer of channel ${channel} is running`
-        : `channel ${channel} halted on ${names}; operator action is required`
+        : `channel ${channel} halted on ${names}; if that lasts, its operator must act`
     return [why, { ...data, details }]
   }
 

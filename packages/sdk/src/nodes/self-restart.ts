@@ -1,7 +1,7 @@
-// A peer rolls its state forward from its blocks whenever it opens a channel. So if a database server loses blocks of a running peer, as
-// in a failover or a restore, the peer only has to restart.
+// A node rebuilds its stores from its blocks whenever it opens a channel. So after damage to a store, or when a database server has lost
+// data in a failover or a restore, the node only has to restart.
 
-import { backoffDelay, type Environment, HeddleError, sleep } from '@heddle/api/utilities'
+import { backoffDelay, type Environment, HeddleError, messageOf, sleep } from '@heddle/api/utilities'
 
 const INITIAL_BACKOFF_MS = 500
 const MAX_BACKOFF_MS = 30_000
@@ -13,8 +13,16 @@ function findCause(error: unknown, code: string): HeddleError | undefined {
   return error instanceof HeddleError && error.code === code ? error : findCause(error.cause, code)
 }
 
-/** Restarts a peer whose state database has fallen behind. It outlives those restarts, so that it can space them out. */
-export class StateCatchUp {
+/** Returns whether a channel has halted because its state database has fallen behind. A restart cannot help if another process writes to it. */
+export function isStateBehind(error: unknown): boolean {
+  const diverged = findCause(error, 'STATE_DB_DIVERGED')
+  return diverged !== undefined && diverged.data.isAhead !== true
+}
+
+/** Restarts a node until that succeeds. It outlives those restarts, so that it can space them out. */
+export class SelfRestart {
+  /** Why the last attempt has failed, until one succeeds. */
+  failure: string | undefined
   private readonly environment: Pick<Environment, 'clock' | 'logger'>
   private readonly restart: () => Promise<void>
   private stopped = new AbortController()
@@ -29,22 +37,21 @@ export class StateCatchUp {
     this.restart = restart
   }
 
-  /** Takes note of the error that halted a channel. A restart cannot help if another process writes to the database. */
-  onHalt(error: unknown): void {
-    const diverged = findCause(error, 'STATE_DB_DIVERGED')
-    if (diverged === undefined || diverged.data.isAhead === true) return
+  /** @param why is logged before each attempt */
+  request(why: string): void {
     this.isRestartDue = true
-    if (!this.isRunning) void this.run(this.stopped.signal)
+    if (!this.isRunning) void this.run(why, this.stopped.signal)
   }
 
-  /** Prevents further restarts, because the peer is being stopped on purpose. */
+  /** Prevents further restarts, because the node is being stopped on purpose. */
   cancel(): void {
     this.stopped.abort()
     this.stopped = new AbortController()
     this.isRunning = this.isRestartDue = false
+    this.failure = undefined
   }
 
-  private async run(signal: AbortSignal): Promise<void> {
+  private async run(why: string, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.environment
     this.isRunning = true
     if (clock.monotonic() - this.restartedAt > 2 * MAX_BACKOFF_MS) this.restarts = 0
@@ -53,11 +60,12 @@ export class StateCatchUp {
       const pauseMs = isDenied ? DENIED_BACKOFF_MS : backoffDelay(this.restarts++, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS)
       await sleep(clock, pauseMs, signal, true)
       if (signal.aborted) return
-      logger.warn({}, 'the state database has lost data; restarting the peer to rebuild it from the blocks')
+      logger.warn({}, `${why}; restarting the node`)
       this.isRestartDue = isDenied = false
       await this.restart().catch((err: unknown) => {
         if (signal.aborted) return
-        logger.error({ err }, 'failed to restart the peer; trying again')
+        logger.error({ err }, 'failed to restart the node; trying again')
+        this.failure = messageOf(err)
         this.isRestartDue = true
         isDenied = findCause(err, 'STATE_DB_ACCESS_DENIED') !== undefined
       })
@@ -65,5 +73,6 @@ export class StateCatchUp {
       this.restartedAt = clock.monotonic()
     }
     this.isRunning = false
+    this.failure = undefined
   }
 }
