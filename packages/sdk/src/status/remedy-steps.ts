@@ -41,7 +41,13 @@ export function describeAdvice(
     if ('note' in step) return step.note
     return `run \`heddle ${step.run.map(quote).join(' ')}\`${step.at === undefined ? '' : ` on the machine of ${step.at}`}`
   }
+  // A condition must not read like one more step.
   return [steps, ...(alternative === undefined ? [] : [alternative])]
-    .map((each) => each.map(describe).join('; '))
+    .map((each) =>
+      each
+        .map(describe)
+        .join('; ')
+        .replace(/^(only if [^;]*);/, '$1:'),
+    )
     .join('. Or else, ')
 }
