@@ -4,7 +4,7 @@ import { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
 import { Eraser } from '@heddle/core/internal/flow/private-data/eraser'
 import { correctLedger, verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
-import { loseEntries, overwrite, PLAIN, Site } from './damage.fixture.ts'
+import { loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
 const PEER = 'peer0.org2'
 const SECRET = 'a secret that is purged'
@@ -126,6 +126,23 @@ describe('a pruned peer', () => {
       expect([...next!.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)]).toEqual([0])
     },
   )
+
+  // The hash of an overwritten value was only in its block, so the peer can neither miss the value nor verify a copy.
+  it.each([false, true])('supplies an overwritten private value unless it has lost that (lost: %s)', async (isLost) => {
+    const site = await Site.create()
+    const loseValues = (peer: string, ...others: string[]) =>
+      site.whileStopped(() => Promise.all(['private', ...others].map((store) => rm(site.path(peer, store), { recursive: true }))))
+    await site.share('key', 'old')
+    await site.share('key', 'new')
+    await site.put('a', '1')
+    await site.prune(PEER)
+    if (isLost) await loseValues(PEER)
+    await site.scrub(PEER)
+    await loseValues('peer0.org1', 'state')
+    await vi.waitFor(async () => expect(await site.ask('Org1', 'reveal', 'key')).toBe('new'), WAIT)
+    const missing = await site.network.peer('peer0.org1').missingPrivateData('main')
+    expect(missing.find(({ collection }) => collection === 'shared')?.transactions ?? 0).toBe(isLost ? 1 : 0)
+  })
 
   it('does not put back a value that a hostile endorser has written and purged at once', async () => {
     const site = await Site.create()
