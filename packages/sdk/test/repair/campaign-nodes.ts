@@ -1,112 +1,110 @@
-// The process of the campaign's nodes and their load. LevelDB may abort it at a damaged table, so the test does not share it.
+// The process of the campaign's nodes. LevelDB may abort it at a damaged table, so the search does not share it.
 
-import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { correctLedger } from '@heddle/sdk/admin'
+import { createHash } from 'node:crypto'
+import { flushCompileCache } from 'node:module'
+import { setImmediate } from 'node:timers/promises'
+import { HeddleError } from '@heddle/api'
+import type { Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
+import { ABSENT, type BlockSummary, type Observation, PRUNED, type Question, type Write } from './campaign-model.ts'
 import { Records } from './records.fixture.ts'
 
-const KEYS = 8
-const PAUSE_MS = 20
-const TIMEOUT_MS = 90_000
+const records = new Records(process.argv[2]!, JSON.parse(process.argv[3]!))
+const proposals = new Map<string, ReturnType<ReturnType<Records['contract']>['newProposal']>>()
 
-const records = new Records(process.argv[2]!, { ordering: 'raft', orderers: 3 })
-await records.start()
-const { network } = records
-const count = (what: string): unknown => process.send!({ count: what })
-let load = Promise.resolve()
+function summaryOf(block: Block): BlockSummary {
+  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+  const hash = createHash('sha256')
+  for (const part of [block.hash(), ...block.data, flags, block.metadataAt(BlockMetadataIndex.COMMIT_HASH)]) hash.update(part)
+  return { digest: hash.digest('hex'), transactions: Array.from(flags, (code, i) => ({ id: block.envelope(i).txId, code })) }
+}
 
-async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
-  for (const since = performance.now(); ; await sleep(5 * PAUSE_MS))
-    try {
-      return await attempt()
-    } catch (error) {
-      if (performance.now() - since > TIMEOUT_MS) throw error
-    }
+async function answer(name: string, question: Question): Promise<string> {
+  const peer = records.network.peer(name)
+  if (question[0] === 'block') {
+    const block = await peer.block('main', question[1])
+    return block === undefined ? ABSENT : summaryOf(block).digest
+  }
+  if (question[0] !== 'transaction') return records.ask(peer.organization, ...(question as readonly [string, string]))
+  const ledger = peer.host.channels.get('main')!
+  const isKnown = await ledger.hasTransaction(question[1])
+  const at = await ledger.transaction(question[1])
+  return at === undefined ? (isKnown ? PRUNED : ABSENT) : `${at.blockNumber}:${at.code}`
 }
 
 const commands = {
-  /** Every pass reads the whole chain, so a load without an end would make each round longer than the last. */
-  startLoad(calls: number): void {
-    load = load.then(async () => {
-      for (let i = 0; i < calls; i++) {
-        const key = `key ${(i >> 1) % KEYS}`
-        const call = i % 2 === 0 ? records.contract().submit('add', key) : records.share(key, randomBytes(24).toString('hex'))
-        // A call fails while its peer restarts or has halted.
-        await Promise.all([call.then(() => count('transactions'), String), sleep(PAUSE_MS)])
-      }
+  // The process is started many times, and ends by a signal.
+  open: () => records.start().then(flushCompileCache),
+  close: () => records.network.stop(),
+  start: (name: string) => records.node(name).start(),
+  stop: (name: string) => records.node(name).stop(),
+  status: (name: string) => records.node(name).status(),
+  scrub: (name: string) => records.node(name).scrub('main'),
+  missing: (name: string) => records.network.peer(name).missingPrivateData('main'),
+
+  /** Stops a peer in the middle of a pass, which leaves its second state behind. */
+  async interruptScrub(name: string): Promise<void> {
+    const peer = records.network.peer(name)
+    let isOver = false
+    const end = () => (isOver = true)
+    void peer.scrub('main').then(end, end)
+    while (!isOver && peer.status().channels[0]?.scrub?.progress?.stage !== 'state') await setImmediate()
+    // Only a store that is opened again has tables.
+    await peer.stop()
+    await peer.start()
+    while (peer.status().channels[0]?.scrub?.progress?.stage === 'blocks') await setImmediate()
+    await peer.stop()
+  },
+
+  async prune(name: string): Promise<number> {
+    const snapshots = records.network.peer(name).snapshots('main')
+    return snapshots.prune((await snapshots.create()).block)
+  },
+
+  /** The search learns the ID before the transaction can commit, even if the process dies. */
+  propose(organization: string, [name, key, value]: Write): string {
+    const proposal = records.contract(organization).newProposal(name, {
+      ...(name === 'hide'
+        ? // Both peers then have the value before it is committed.
+          { arguments: [key], transient: { value: Buffer.from(value) }, endorsingOrganizations: ['Org1MSP', 'Org2MSP'] }
+        : { arguments: [key, value], endorsingOrganizations: [`${organization}MSP`] }),
     })
+    proposals.set(proposal.getTransactionId(), proposal)
+    return proposal.getTransactionId()
   },
 
-  endLoad: () => load,
-
-  async restart(name: string): Promise<void> {
-    // A damaged store may fail to close.
-    await records.node(name).stop().catch(String)
-    await records.node(name).start()
+  /** Returns what the client is told, in the form of the answer to `transaction`. */
+  async commit(id: string): Promise<string | undefined> {
+    const status = await (await (await proposals.get(id)?.endorse())?.submit())?.getStatus()
+    return status && `${status.blockNumber}:${status.code}`
   },
 
-  async prune(name: string): Promise<void> {
-    await eventually(async () => {
-      const snapshots = network.peer(name).snapshots('main')
-      await snapshots.prune((await snapshots.create()).block)
-    })
+  async ask(name: string, question: Question): Promise<Observation> {
+    const peer = records.network.peer(name)
+    const before = peer.height('main')
+    // A restart in between may have cost the peer its last blocks.
+    return { peer: name, question, answer: await answer(name, question), height: Math.min(before, peer.height('main')) }
   },
 
-  /** Returns the findings. The only step of an operator is the one that adopts corrected verdicts. */
-  async scrub(name: string): Promise<readonly string[]> {
-    const node = records.node(name)
-    const { lastFound } = await eventually(() =>
-      node.scrub('main').catch(async (error: { code?: string }) => {
-        if (error.code !== 'SCRUB_VERDICT_CHANGED') throw error
-        await node.stop()
-        await correctLedger(network.config, name, 'main')
-        count('corrections')
-        await node.start()
-        throw error
-      }),
-    )
-    // An organization's approvals have no other copy, so damage to both its file and its state loses them.
-    const missing = async () =>
-      (await network.peer(name).missingPrivateData('main')).filter((each) => each.collection === 'shared')
-    if (name.startsWith('peer')) await eventually(async () => assert.deepEqual(await missing(), []))
-    return lastFound
+  async blocks(name: string, from: number): Promise<BlockSummary[]> {
+    return (await Array.fromAsync(records.network.peer(name).blocks('main', from))).map(summaryOf)
   },
-
-  compare: () =>
-    eventually(async () => {
-      await records.contract().submit('put', 'after', 'repair')
-      await network.channel('main').synchronize()
-      const [first, second] = await Promise.all(
-        network.peers.map(async (peer) => {
-          const asks = Array.from({ length: KEYS }, (_, i) =>
-            ['get', 'reveal'].map((name) => records.ask(peer.organization, name, `key ${i}`)),
-          )
-          return [peer.commitHash('main'), await peer.contentHash('main'), await Promise.all(asks.flat())]
-        }),
-      )
-      assert.deepEqual(first, second)
-      // The pruned peer has only the newest part of each history.
-      for (let i = 0; i < KEYS; i++) {
-        const histories = await Promise.all(network.peers.map((peer) => records.ask(peer.organization, 'history', `key ${i}`)))
-        const [part, whole] = histories.sort((a, b) => a.length - b.length)
-        assert.ok(whole!.startsWith(part!), `${part} is not the start of ${whole}`)
-      }
-      const height = network.peers[0]!.height('main')
-      await eventually(async () => assert.ok(network.orderers.every((orderer) => orderer.height('main')! >= height)))
-    }),
-
-  stop: () => network.stop(),
 }
 
 export type Commands = typeof commands
+export interface Reply {
+  readonly id: number
+  readonly result?: unknown
+  /** It has a code only if it is one of Heddle's. */
+  readonly error?: { readonly code: string | undefined; readonly message: string }
+}
 
-process.on('message', async ({ command, argument }: { command: keyof Commands; argument: never }) => {
+process.on('message', async ({ id, command, args }: { id: number; command: keyof Commands; args: unknown[] }) => {
   try {
-    process.send!({ result: (await commands[command](argument)) ?? null })
+    process.send!({ id, result: await Reflect.apply(commands[command], undefined, args) })
   } catch (error) {
-    process.send!({ error: `${command} ${argument}: ${(error as Error).stack}` })
+    const code = error instanceof HeddleError ? error.code : undefined
+    process.send!({ id, error: { code, message: code === undefined ? (error as Error).stack : (error as Error).message } })
   }
 })
 process.on('disconnect', () => process.exit())
-process.send!({ result: null })

@@ -10,6 +10,12 @@ const records = defineChaincode({
   async add(stub, key = '') {
     await stub.putState(key, Buffer.from(`${Number(text(await stub.getState(key))) + 1}`))
   },
+  remove: (stub, key = '') => stub.deleteState(key),
+  async range(stub, start = '', end = '') {
+    const entries: string[] = []
+    for await (const { key, value } of stub.getStateByRange(start, end)) entries.push(`${key}=${text(value)}`)
+    return entries.join()
+  },
   async history(stub, key = '') {
     const values: string[] = []
     for await (const { value } of stub.getHistoryForKey(key)) values.push(text(value))
