@@ -218,6 +218,16 @@ describe('a node that cannot open its chain', () => {
     await expectSound(site, PEER)
   })
 
+  it('verifies after a repair has moved its first block to the start of a file', async () => {
+    const site = await Site.create({ blockStore: { use: 'files', options: { compress: false } } })
+    await site.put('a', 'the base value')
+    await site.prune(PEER)
+    await site.put('a', 'the first value', 'later')
+    for (const mark of ['the base value', 'the first value']) await site.flipInBlock(PEER, mark)
+    expect(await site.scrub(PEER)).toMatch(/is pruned.*and repaired/s)
+    await expectSound(site, PEER)
+  })
+
   it('verifies although the pruned part of its first file is damaged', async () => {
     const site = await Site.create({ blockStore: { use: 'files', options: { compress: false } } })
     await site.put('a', 'pruned')

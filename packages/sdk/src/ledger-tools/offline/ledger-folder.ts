@@ -182,7 +182,8 @@ function* framesOf(file: Uint8Array, name: string, first: number, isLast: boolea
   }
   const layout = blockFrames(header.salt)
   let number = kept?.first ?? first
-  for (let at = kept?.offset ?? SEGMENT_HEADER_BYTES; at < file.length; number++) {
+  // A repair of the first block has dropped the pruned ones in front of it.
+  for (let at = kept && number > first ? kept.offset : SEGMENT_HEADER_BYTES; at < file.length; number++) {
     const frame = decodeFrameHeader(layout, file.subarray(at), at)
     // This is space preallocated by a node that is running or was killed.
     if (frame === undefined && isLast && file.subarray(at).every((byte) => byte === 0)) return
