@@ -64,12 +64,18 @@ function isDeniedMessage(message: string): boolean {
 /** Error codes that indicate a problem with the folder's contents rather than with the disk. */
 const CONTENT_ERROR_CODES: ReadonlySet<string> = new Set(['ENOENT', 'ENOTDIR', 'EISDIR', 'ELOOP', 'ENAMETOOLONG'])
 
-/** Returns the disk failure that caused an error, if there is one. A file that was unreadable for that reason is not corrupt. */
-export function underlyingDiskError(error: unknown, path: string): DiskError | undefined {
+/**
+ * Returns the disk failure that caused an error, if there is one. A file that was unreadable for that reason is not corrupt.
+ *
+ * @param folder is named unless one of the errors knows the file. Node's error for a failed read does not.
+ */
+export function underlyingDiskError(error: unknown, folder: string): DiskError | undefined {
   let found: DiskError | undefined
+  let path = folder
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (cause instanceof DiskError) found ??= cause as DiskError
-    const { syscall, code = '' } = cause as NodeJS.ErrnoException
+    const { syscall, code = '', data } = cause as NodeJS.ErrnoException & Partial<Pick<DiskError, 'data'>>
+    if (typeof data?.path === 'string') path = data.path
     if (syscall !== undefined) return CONTENT_ERROR_CODES.has(code) ? undefined : (found ?? diskError(cause, 'read', path))
   }
   return undefined

@@ -297,7 +297,8 @@ describe('modified identities in the data folder', () => {
         await rename(path, `${path}.good`)
         // Reading the start of this file fails for every user.
         await symlink('/proc/self/mem', path)
-        expect(await start(data), path).toMatchObject({ code: 'DISK_FAILED', message: expect.stringContaining('i/o error') })
+        const message = expect.stringContaining(`${path}: EIO`)
+        expect(await start(data), path).toMatchObject({ code: 'DISK_FAILED', message })
         await rename(`${path}.good`, path)
       }
     },
