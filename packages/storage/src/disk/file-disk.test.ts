@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cp, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -162,6 +162,17 @@ describe('file disk', () => {
     await writeFile(join(root, 'LOCK.heddle'), '{"pid": 12')
     await (await fileDisk(root).lock('')).release()
   })
+
+  it.runIf(process.platform === 'linux')(
+    'treats an unreadable lock file as stale, unless other machines may hold it',
+    async () => {
+      // Reading the start of this file fails with EIO.
+      await symlink('/proc/self/mem', join(root, 'LOCK.heddle'))
+      const take = (isShared: boolean) => takeLock(root, undefined, async () => isShared)
+      await assert.rejects(take(true), { code: 'DISK_FAILED', message: /LOCK\.heddle: EIO/ })
+      await (await take(false)).release()
+    },
+  )
 
   it('rejects paths outside the data folder', async () => {
     for (const path of ['../x', '/etc/passwd', 'a/../../x', 'a\\b', 'C:/x', 'a\0b']) {

@@ -4,6 +4,7 @@ import { link, readFile, realpath, rm, stat, statfs, writeFile } from 'node:fs/p
 import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { threadId } from 'node:worker_threads'
+import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { DiskError } from '@heddle/api/utilities'
 import { takeKernelLock } from './kernel-lock.ts'
 
@@ -80,7 +81,7 @@ export async function takeLock(
   }
   const release = async (): Promise<void> => {
     try {
-      const found = await read(file).catch(() => undefined)
+      const found = await read(file, isShared).catch(() => undefined)
       if (holderOf(found)?.token === self.token) await rm(file, { force: true })
     } finally {
       // Deregister last: this thread's lock file counts as stale once it is not registered.
@@ -93,7 +94,7 @@ export async function takeLock(
     await writeFile(temporary, '')
     await writeFile(temporary, JSON.stringify({ ...self, inode: await inodeOf(temporary) }))
     do {
-      const found = await read(file)
+      const found = await read(file, isShared)
       const holder = holderOf(found)
       const mayBeAlive = holder !== undefined && isAlive(holder, here) && !(await isFromEarlierBoot(holder, here, file, isShared))
       if (mayBeAlive && !(await isCopied(holder, here, file))) throw locked(folder, nameOf(holder), file)
@@ -101,7 +102,7 @@ export async function takeLock(
         releaseKernel ??= await takeKernelLock(`${file}.held`)
         if (releaseKernel === undefined) throw locked(folder, nameOf(holder))
       }
-      if (found !== undefined && (await read(file)) === found) await rm(file, { force: true })
+      if (found !== undefined && (await read(file, isShared)) === found) await rm(file, { force: true })
     } while (!(await tryCreate(temporary, file)))
     if (!isInContainer(here.namespace)) {
       await releaseKernel?.()
@@ -128,12 +129,15 @@ async function tryCreate(temporary: string, file: string): Promise<boolean> {
   }
 }
 
-async function read(file: string): Promise<string | undefined> {
+/** A file on a bad sector is as good as a torn one. On a shared file system, EIO may mean only that the server did not answer. */
+async function read(file: string, isShared: typeof mayBeShared): Promise<string | undefined> {
   try {
     return await readFile(file, 'utf8')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ENOENT') return undefined
+    if (code === 'EIO' && !(await isShared(file))) return ''
+    throw diskError(error, 'read', file)
   }
 }
 
