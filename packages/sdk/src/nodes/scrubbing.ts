@@ -15,6 +15,7 @@ import type { PeerResultsDeps } from '@heddle/core/internal/flow/scrub/peer-resu
 import type { ScratchState } from '@heddle/core/internal/flow/scrub/reference-state'
 import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import type { Scrubber, ScrubberDeps } from '@heddle/core/internal/flow/scrub/scrubber'
+import { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
 import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { notRunning } from '@heddle/core/internal/node/errors'
 import { readRecovery, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
@@ -212,7 +213,9 @@ export const CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...NODE, stores: 
       if (config !== undefined) deps.directory.follow(config, node.node.name)
       while (!signal.aborted && blocks.damage !== undefined)
         await new BlockRepair(repair, signal).repair().catch((err: unknown) => {
-          activity = `repairing channel ${channel}: ${messageOf(err)}; start a node that has the blocks, or restore this one`
+          const remedy =
+            err instanceof SnapshotError ? 'replace the base snapshot with an intact copy' : 'start a node that has the blocks'
+          activity = `repairing channel ${channel}: ${messageOf(err)}; ${remedy}, or restore this node`
           if (failures === 0 && !signal.aborted) repair.logger.error({ err }, 'the channel cannot open until a block is repaired')
           first.resolve(false)
           return sleep(repair.clock, backoffDelay(failures++, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS), signal)

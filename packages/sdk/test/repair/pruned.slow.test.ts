@@ -1,10 +1,10 @@
-import { readdir, readFile, rm } from 'node:fs/promises'
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { BlockMetadataIndex, HashedRWSet } from '@heddle/api/model'
 import { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
 import { Eraser } from '@heddle/core/internal/flow/private-data/eraser'
 import { correctLedger, verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
-import { loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
+import { flipText, loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
 const PEER = 'peer0.org2'
 const SECRET = 'a secret that is purged'
@@ -192,6 +192,22 @@ describe('a pruned peer', () => {
     await site.whileStopped(() => overwrite(path, placeIn(bytes), Uint8Array.of(bytes[placeIn(bytes)]! ^ 1)))
     await site.expectEqualPeers()
     expect(await site.scrub(PEER)).toMatch(/^the base snapshot is damaged[^\n]*$/)
+  })
+
+  it('asks for its base snapshot, and not for another node, if the repair of a block needs that', async () => {
+    const site = await Site.create(PLAIN)
+    const number = await site.put('a', 'a value in the snapshot')
+    await site.prune(PEER)
+    await site.put('a', 'the last value')
+    const path = site.path(PEER, 'base', `${number}`, 'public_state.data')
+    const intact = await readFile(path)
+    await site.node(PEER).stop()
+    await flipText([path], 'a value in the snapshot')
+    await site.flipInBlock(PEER, 'the last value')
+    await site.node(PEER).start()
+    expect(site.node(PEER).status().starting).toMatch(/public_state\.data.*; replace the base snapshot/)
+    await writeFile(path, intact)
+    expect(await site.scrub(PEER)).toContain('damaged, and repaired')
   })
 
   it('writes the record of the start of its chain again', async () => {
