@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { seededRandom } from '@heddle/api/internal/environment/random'
 
 const PAGE_BYTES = 4096
@@ -24,8 +24,8 @@ const WEIGHTS: Readonly<Record<string, number>> = {
   raft: 5,
   bft: 5,
 }
-/** Nothing else has what these files say, so a node may ask for them. */
-const UNDERIVABLE = /^(base|keys|owner|recovery|trusted-msps\.json|chaincode-settings\.json)$/
+/** Nothing else has what these stores say, so a node may ask for their files. They do not change during a round. */
+const CONSTANT = /^(base|keys|owner|trusted-msps\.json|chaincode-settings\.json)$/
 
 export class Dice {
   private readonly random
@@ -58,7 +58,10 @@ export interface NodeFile {
 
 export interface Harm extends NodeFile {
   readonly kind: (typeof KINDS)[number]
-  readonly isUnderivable: boolean
+  /** If the node may ask for the file, its message must have one of these texts. */
+  readonly askedForBy: readonly string[] | undefined
+  /** Whether the copy is still right if the node has gone on without the file. */
+  readonly isConstant: boolean
   readonly description: string
 }
 
@@ -130,7 +133,18 @@ export async function damage(dice: Dice, files: readonly NodeFile[]): Promise<Ha
     throw error
   }
   const description = `${kind} at byte ${at} (bit ${bit}) of ${used} in ${path.slice(path.indexOf(file.node))}`
-  return { ...file, kind, isUnderivable: UNDERIVABLE.test(store), description }
+  return { ...file, kind, askedForBy: askedForBy(file, kind), isConstant: CONSTANT.test(store), description }
+}
+
+function askedForBy({ node, path, store }: NodeFile, kind: Harm['kind']): string[] | undefined {
+  const name = basename(path)
+  // An MSP's files have no fixed names, so one that is gone can be named only by its folder.
+  if (store === 'keys') return [path, `${node} lacks`, `${node}/msp`]
+  if (store === 'recovery') return [`recovery/${name}`]
+  // On a file system that may be shared, an unreadable lock may be another machine's.
+  if (CONSTANT.test(store) || (store === 'LOCK.heddle' && kind === 'EIO')) return [name]
+  // An orderer does not start without its only Raft segment.
+  return store === 'raft' && kind === 'deletion' && name.startsWith('log-') ? ['RAFT_'] : undefined
 }
 
 export function putBack({ path, bytes }: Harm): void {

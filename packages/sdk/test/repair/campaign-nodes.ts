@@ -1,11 +1,13 @@
 // The process of the campaign's nodes. LevelDB may abort it at a damaged table, so the search does not share it.
 
-import { createHash } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
+import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { HeddleError } from '@heddle/api'
 import type { Block } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
+import { backUpNode } from '@heddle/sdk/admin'
 import { ABSENT, type BlockSummary, type Observation, PRUNED, type Question, type Write } from './campaign-model.ts'
 import { Records } from './records.fixture.ts'
 
@@ -40,6 +42,7 @@ const commands = {
   stop: (name: string) => records.node(name).stop(),
   status: (name: string) => records.node(name).status(),
   scrub: (name: string) => records.node(name).scrub('main'),
+  backUp: (name: string) => backUpNode(records.network.config, name, join(records.folder, `${randomUUID()}.tar`)),
   missing: (name: string) => records.network.peer(name).missingPrivateData('main'),
 
   /** Stops a peer in the middle of a pass, which leaves its second state behind. */

@@ -2,8 +2,7 @@
 // peers meanwhile, and waits until the network is sound. The only help that it gives is to put back a file that cannot be derived.
 
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { verifyFolder } from '@heddle/sdk/admin'
 import { badSectorEnvironment, Dice, damage, filesOf, type Harm, type NodeFile, putBack } from './campaign-damage.ts'
@@ -136,7 +135,8 @@ export class Campaign {
     else for (const node of victims) await this.restart(node)
     await this.askAll(questions!)
     for (const node of new Set([...this.awaited].map(({ node }) => node))) await this.scrub(node)
-    for (const harm of this.awaited) this.putBack(harm, 'is not missed')
+    for (const harm of this.awaited) if (harm.isConstant) this.putBack(harm, 'is not missed')
+    this.awaited.clear()
     await this.settle(victims)
   }
 
@@ -156,9 +156,7 @@ export class Campaign {
     const harm = await damage(dice, files.filter(isIntact).filter(leavesGoodCopy))
     if (harm === undefined) return
     this.harms.push(harm)
-    // An orderer that has lost its only Raft segment asks for it.
-    const isLostLog = harm.store === 'raft' && harm.kind === 'deletion' && basename(harm.path).startsWith('log-')
-    if (harm.isUnderivable || isLostLog) this.awaited.add(harm)
+    if (harm.askedForBy !== undefined) this.awaited.add(harm)
     this.record(`  ${harm.description}`)
     this.count(harm.kind)
     this.count(`in ${harm.store}`)
@@ -182,6 +180,7 @@ export class Campaign {
     // The first pass may list what was found since the one before.
     for (const node of victims)
       if ((await this.scrub(node)).length > 0) assert.deepEqual(await this.scrub(node), [], `${node} still finds damage`)
+    for (const node of victims) await this.eventually(() => nodes.call('backUp', node))
     for (const peer of PEERS) {
       await this.eventually(async () => {
         // An organization's approvals have no other copy. Values of blocks that the other peer has pruned may have none either.
@@ -255,8 +254,9 @@ export class Campaign {
   private scrub(node: string): Promise<readonly string[]> {
     return this.eventually(async () => {
       const { running, starting } = await this.nodes.call('status', node)
+      if (starting !== undefined) throw new NotYet(`${node} is ${starting}`)
       // A node that has restarted itself stays down if its start asks for a file.
-      if (!running && starting === undefined && this.harms.some((harm) => harm.node === node && harm.isUnderivable))
+      if (!running && this.harms.some((harm) => harm.node === node && harm.askedForBy !== undefined))
         await this.nodes.call('start', node)
       const { scrub, halted } = (await this.channelOf(node)) ?? {}
       if (halted !== undefined) throw new Refusal(halted.code ?? 'halted', `${node}: ${halted.message}`)
@@ -300,16 +300,14 @@ export class Campaign {
   /** Acts as an operator who reads a message, and puts back the files that it names. */
   private obey(message: string): void {
     for (const harm of this.awaited)
-      if (message.includes(basename(harm.path)) || (harm.store === 'raft' && message.includes('RAFT')))
-        this.putBack(harm, `is asked for: ${message}`)
+      if (harm.askedForBy!.some((text) => message.includes(text))) this.putBack(harm, `is asked for: ${message}`)
   }
 
   private putBack(harm: Harm, reason: string): void {
     this.awaited.delete(harm)
     this.record(`  ${basename(harm.path)} of ${harm.node} ${reason}`)
     this.count('put back')
-    // A file that the node has written again is newer than the copy.
-    if (existsSync(dirname(harm.path)) && !(harm.store === 'raft' && reason === 'is not missed')) putBack(harm)
+    putBack(harm)
   }
 
   /** Resolves with undefined if a call is refused. */
