@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
 import { verifyFolder } from '@heddle/sdk/admin'
 import { badSectorEnvironment, Dice, damage, filesOf, type Harm, type NodeFile, putBack } from './campaign-damage.ts'
 import { Model, type Observation, type Question, type Write } from './campaign-model.ts'
@@ -29,6 +30,7 @@ const WRITE_PATIENCE_MS = 3000
 const HEAL_TIMEOUT_MS = Number(process.env.HEDDLE_TEST_HEAL_MS ?? 180_000)
 /** The stores with the only copies of a private value. */
 const PRIVATE_STORES = /private|transient/
+const CONSENSUS_STORES = /^(raft|bft|recovery)$/
 
 /** A state that waiting may end. */
 class NotYet extends Error {}
@@ -148,6 +150,9 @@ export class Campaign {
     const leavesGoodCopy = (file: NodeFile): boolean => {
       if (PRIVATE_STORES.test(file.store))
         return !this.harms.some((harm) => harm.node !== node && PRIVATE_STORES.test(harm.store))
+      // An orderer without its votes or the end of its chain counts as restored, and two of them are a lost majority.
+      if (this.orderers.includes(victims[0]!) && this.orderers.includes(node) && node !== victims[0])
+        return !CONSENSUS_STORES.test(file.store) && file !== blockFiles.at(-1) && !basename(file.path).startsWith('.origin')
       if (!hasNoThirdCopy || !blockFiles.includes(file)) return true
       const age = blockFiles.length - 1 - blockFiles.indexOf(file)
       return node === victims[0] ? age === 0 : age > blockFiles.length / 2
@@ -166,7 +171,15 @@ export class Campaign {
   private async settle(victims: readonly string[]): Promise<void> {
     const { nodes, model } = this
     const dice = new Dice(`${this.seed} settle ${model.chain.length}`)
-    await this.eventually(() => this.write(dice))
+    await this.eventually(async () => {
+      await this.write(dice)
+      // A BFT consenter that has lost its votes needs further blocks.
+      for (const node of this.orderers) {
+        const status = (await this.channelOf(node)) as OrderingStatus | undefined
+        if (status === undefined || status.recovery || status.notReadyReason || status.consensus?.hasLostState)
+          throw new NotYet(`${node} does not vote`)
+      }
+    })
     await this.eventually(async () => {
       const [first, second] = await Promise.all(PEERS.map((peer) => nodes.call('blocks', peer, model.chain.length)))
       if (first!.length !== second!.length) throw new NotYet('the peers have different heights')
