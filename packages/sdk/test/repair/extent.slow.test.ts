@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { rm, stat } from 'node:fs/promises'
+import { readFile, rm, stat, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Block } from '@heddle/api/ledger'
 import { backUpNode } from '@heddle/sdk/admin'
@@ -68,6 +68,18 @@ describe('damage of any kind and extent', () => {
     await expectSound(site, PEER)
   })
 
+  it('includes a bad sector among the pruned blocks of the first file, which would fail every backup', async () => {
+    const site = await Site.create({ blockStore: { use: 'files', options: { compress: false } } })
+    await site.put('a', MARK, 'the base value')
+    await site.prune(PEER)
+    await site.put('a', 'kept')
+    using sectors = new BadSectors()
+    await sectors.add(await site.blockFiles(PEER), MARK)
+    expect(await site.scrub(PEER)).toContain('damaged, and repaired')
+    for (const path of await site.blockFiles(PEER)) expect((await readFile(path)).includes(MARK)).toBe(false)
+    await expectSound(site, PEER)
+  })
+
   it('is not taken for the end of the chain if a lost last file has only blocks that the index lacks', async () => {
     const site = await Site.create(PLAIN)
     await site.put('a', ...many(20))
@@ -118,6 +130,17 @@ describe('a backup', () => {
     await site.network.peer('peer0.org1').stop()
     await site.restore(PEER)
     expect(await site.ask('Org2', 'reveal', 'key')).toBe('a private value')
+  })
+
+  it.runIf(process.platform === 'linux')('does without an unreadable mark, as the node does', async () => {
+    const site = await Site.create()
+    await site.share('key', 'a private value')
+    await site.network.stop()
+    const mark = site.path(PEER, 'private', '.000000000000.private.durable')
+    await rm(mark)
+    // Reading the start of this file fails with EIO.
+    await symlink('/proc/self/mem', mark)
+    await expect(backUp(site)).resolves.toBeDefined()
   })
 
   it('fails if the base snapshot is damaged', async () => {

@@ -5,12 +5,13 @@ import { displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/util
 import { LRUCache } from 'lru-cache'
 import type { BlockIndex } from './block-index.ts'
 import { envelopeLength, readEnvelope } from './envelope-table.ts'
-import { openSegment, readBlock, type Segment, segmentPath } from './segment.ts'
+import { asDamage, openSegment, readBlock, type Segment, segmentPath } from './segment.ts'
 
 /** The number of earlier files that stay open for reading. */
 const MAX_OPEN_FILES = 16
 /** A repair finds the neighbors of a damaged block by itself. */
 const MAX_KNOWN_DAMAGE = 1000
+const CHUNK_BYTES = 1 << 20
 
 export interface BlockReaderDeps {
   readonly disk: Disk
@@ -81,8 +82,16 @@ export class BlockReader {
     if (checksHeader && (location.offset === SEGMENT_HEADER_BYTES || number === this.deps.first())) {
       // A repair can leave files without blocks before this one.
       const before = number > this.deps.first() ? this.deps.index.block(number - 1)?.segment : undefined
-      for (let i = Math.min((before ?? location.segment) + 1, location.segment); i <= location.segment; i++)
-        await (await this.open(i)).file.close()
+      for (let i = Math.min((before ?? location.segment) + 1, location.segment); i <= location.segment; i++) {
+        const { file } = await this.open(i)
+        try {
+          // A bad sector among the pruned blocks in front would fail every copy of the file. The repair of this block drops them.
+          for (let at = SEGMENT_HEADER_BYTES; at < location.offset; at += CHUNK_BYTES)
+            await file.read(at, Math.min(CHUNK_BYTES, location.offset - at)).catch(asDamage)
+        } finally {
+          await file.close()
+        }
+      }
     }
     for (;;) {
       try {

@@ -1,6 +1,8 @@
 import { type FileHandle, open, readFile } from 'node:fs/promises'
 import { type DurableMark, readMark } from '@heddle/api/internal/files/durable-mark'
 import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
+import { unlessUnreadable } from '@heddle/api/internal/files/unreadable'
+import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { classifyTail, readFrame, SEGMENT_HEADER_BYTES, type SegmentFormat, scanFrames } from '@heddle/api/utilities'
 import { blockFrames } from '@heddle/storage/internal/block-store/frame'
 import { type ReadableFile, unpacked } from '@heddle/storage/internal/block-store/packed-file'
@@ -35,9 +37,12 @@ export class LiveFile implements AsyncDisposable {
 
   static async open(path: string): Promise<LiveFile> {
     // The mark is read first, so that it cannot be ahead of the file.
-    const mark = await readMark((name) => readFile(name).catch(ignoreMissing), path)
+    const mark = await readMark((name) => unlessUnreadable(readFile(name).catch(failedRead(name))), path)
     const handle = await open(path, 'r')
-    const stored = { size: (await handle.stat()).size, read: (offset: number, length: number) => readAt(handle, offset, length) }
+    const stored = {
+      size: (await handle.stat()).size,
+      read: (offset: number, length: number) => readAt(handle, offset, length).catch(failedRead(path)),
+    }
     return new LiveFile(path, handle, stored, await unpacked(stored), mark)
   }
 
@@ -105,6 +110,6 @@ async function readAt(handle: FileHandle, offset: number, length: number): Promi
   return buffer
 }
 
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error
+function failedRead(path: string): (error: unknown) => Promise<never> {
+  return (error) => Promise.reject(diskError(error, 'read', path))
 }
