@@ -210,6 +210,14 @@ describe('a pruned peer', () => {
     expect(await site.scrub(PEER)).toContain('damaged, and repaired')
   })
 
+  it('names both files of its base snapshot if one has a wrong hash of the other', async () => {
+    const site = await Site.create()
+    const number = await site.put('a', '1')
+    await site.prune(PEER)
+    await flipText([site.path(PEER, 'base', `${number}`, '_snapshot_additional_metadata.json')], 'snapshot_hash')
+    expect(await site.scrub(PEER)).toMatch(/_signable_metadata\.json .*_additional_metadata\.json/)
+  })
+
   it('writes the record of the start of its chain again', async () => {
     const site = await Site.create()
     await site.put('a', '1')

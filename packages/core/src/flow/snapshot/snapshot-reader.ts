@@ -65,7 +65,9 @@ export class SnapshotReader {
   static async open(source: SnapshotSource, knownCommitHash?: string): Promise<SnapshotReader> {
     const [signable, hash] = await readJson(source, SIGNABLE_METADATA)
     const [additional, additionalHash] = await readJson(source, ADDITIONAL_METADATA)
-    if (additional.snapshot_hash !== hash) throw damaged(source, SIGNABLE_METADATA, 'does not match the snapshot hash')
+    // Either file may be the damaged one.
+    if (additional.snapshot_hash !== hash)
+      throw damaged(source, SIGNABLE_METADATA, `does not match the snapshot hash in ${ADDITIONAL_METADATA}`)
     const { channel_name: channel, last_block_number: block, last_block_hash: blockHash } = signable
     const { previous_block_hash: previousBlockHash, snapshot_files_raw_hashes: files } = signable
     const commitHash = knownCommitHash ?? additional.last_block_commit_hash
