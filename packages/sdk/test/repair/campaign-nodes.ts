@@ -90,7 +90,9 @@ const commands = {
   },
 
   async blocks(name: string, from: number): Promise<BlockSummary[]> {
-    return (await Array.fromAsync(records.network.peer(name).blocks('main', from))).map(summaryOf)
+    const blocks: BlockSummary[] = []
+    for await (const block of records.network.peer(name).blocks('main', from)) blocks.push(summaryOf(block))
+    return blocks
   },
 }
 

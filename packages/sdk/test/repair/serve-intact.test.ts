@@ -10,7 +10,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 
 type Handler = (reader: { readonly identity: Uint8Array }, request: Uint8Array) => AsyncIterable<Uint8Array>
 
-let chain: Block[]
+const chain: Block[] = []
 let provider: BlockRepairDeps['provider']
 const readers = new Map<string, Uint8Array>()
 /** The config block that removes Org3. Two blocks follow it. */
@@ -35,7 +35,7 @@ beforeAll(async () => {
   await network.channel('main').update((config) => configEdits.removeOrganization(config, 'application', 'Org3'))
   await put('Org1')
   await put('Org1')
-  chain = await Array.fromAsync(peer.blocks('main'))
+  for await (const block of peer.blocks('main')) chain.push(block)
   provider = peer.host.channels.get('main')!.identityProvider
 })
 
