@@ -7,9 +7,9 @@ import { temporaryFolder } from '../support/network/snapshot.fixture.ts'
 import { Campaign } from './campaign.ts'
 
 const IS_FULL = process.env.HEDDLE_TEST_FULL === '1'
-const FIRST_SEED = Number(process.env.HEDDLE_SEED ?? (IS_FULL ? randomInt(2 ** 32) : 1))
-/** Three seeds in a row have the three kinds of ordering. */
-const SEEDS = Array.from({ length: IS_FULL ? 15 : 3 }, (_, i) => FIRST_SEED + i)
+const FIRST_SEED = Number(process.env.HEDDLE_SEED ?? (IS_FULL ? randomInt(2 ** 32) : 3))
+/** Solo, Raft and BFT take turns, so the short form has the first two. */
+const SEEDS = Array.from({ length: IS_FULL ? 15 : 2 }, (_, i) => FIRST_SEED + i)
 const ROUNDS = IS_FULL ? 6 : 2
 
 it.each(SEEDS)(

@@ -108,6 +108,7 @@ export class Campaign {
     this.count(moment)
     if (isPruned) {
       model.pruned.set(pruned, await nodes.call('prune', pruned))
+      this.count('prunings')
       this.record(`  ${pruned} is pruned to block ${model.pruned.get(pruned)}`)
     }
 
