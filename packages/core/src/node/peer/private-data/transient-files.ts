@@ -1,8 +1,9 @@
 import { crc32 } from 'node:zlib'
 import { folderOf } from '@heddle/api/internal/files/path'
+import { zeroingUnreadable } from '@heddle/api/internal/files/unreadable'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import type { Disk, DiskFile, Logger } from '@heddle/api/utilities'
-import { Mutex, readFile } from '@heddle/api/utilities'
+import { asBuffer, Mutex } from '@heddle/api/utilities'
 import { PrivateDataError } from './errors.ts'
 
 // A segment is the format line followed by records:  length u32  crc32 (of the length and the body) u32  body.
@@ -166,7 +167,12 @@ export class TransientFiles {
   /** Reads records up to the first bad one. Other members hold the same data, so damage is not a reason to refuse to start. */
   private async read(segment: Segment): Promise<void> {
     const { path } = segment
-    const content = await readFile(this.disk, path)
+    const file = await this.disk.open(path)
+    const content = asBuffer(
+      await zeroingUnreadable(file)
+        .read(0, file.size)
+        .finally(() => file.close()),
+    )
     const head = content.subarray(0, FORMAT.length)
     if (/^heddle-transient [2-9]/.test(head.toString('latin1')))
       throw new PrivateDataError('TRANSIENT_STORE_FORMAT_UNKNOWN', `${path} was written by a later version of Heddle`, { path })

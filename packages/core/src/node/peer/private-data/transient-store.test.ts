@@ -1,6 +1,6 @@
 import { sha256 } from '@heddle/api/model'
 import type { Disk } from '@heddle/api/utilities'
-import { manualClock, silentLogger } from '@heddle/api/utilities'
+import { DiskError, manualClock, silentLogger, wrapPort } from '@heddle/api/utilities'
 import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { describe, expect, it, vi } from 'vitest'
 import { IN_FLIGHT_MS } from './limits.ts'
@@ -52,6 +52,24 @@ describe('the files', () => {
     const reopened = await open(disk)
     expect(sets.map((set) => text(reopened.store.get(set)))).toEqual(['one', 'another', ''])
     expect(reopened.store.bytes).toBe(store.bytes)
+  })
+
+  it('keep what precedes a bad sector, and are erased all the same', async () => {
+    const { disk, store, files } = await open()
+    const sets = [writeSet('t1'), writeSet('t2', 'lost'.repeat(2000))]
+    for (const set of sets) await store.put(set)
+    await files.close()
+    const failing = wrapPort(disk, {
+      async open(...args) {
+        const file = await disk.open(...args)
+        const bad = new DiskError('DISK_FAILED', 'read: EIO', { system: 'EIO' })
+        return wrapPort(file, { read: (at, length) => (at + length > 4096 ? Promise.reject(bad) : file.read(at, length)) })
+      },
+    })
+    const reopened = await open(failing)
+    expect(sets.map((set) => text(reopened.store.get(set)))).toEqual(['value of t1', undefined])
+    await reopened.files.erase()
+    expect(await contents(disk)).not.toContain('lost')
   })
 
   it('lose the bytes of released sets and keep the others, also if a set is released before it is written', async () => {
