@@ -25,7 +25,7 @@ const WRITES_PER_ROUND = 10
 const SAMPLES = 25
 const PAUSE_MS = 50
 /** A write may wait for a minute for a transaction that an orderer has lost. The search goes on, and the model allows for a late commit. */
-const WRITE_PATIENCE_MS = 3000
+const WRITE_TIMEOUT_MS = 3000
 /** This only catches a network that never heals. */
 const HEAL_TIMEOUT_MS = Number(process.env.HEDDLE_TEST_HEAL_MS ?? 180_000)
 /** The stores with the only copies of a private value. */
@@ -220,7 +220,7 @@ export class Campaign {
     const write = dice.pick<Write>([record, record, secret, secret, ['add', `counter ${key % 2}`, ''], ['remove', record[1], '']])
     const id = await this.nodes.call('propose', organization, write)
     this.model.proposed.set(id, write)
-    const answer = await within(this.harms.length === 0 ? HEAL_TIMEOUT_MS : WRITE_PATIENCE_MS, this.nodes.call('commit', id))
+    const answer = await within(this.harms.length === 0 ? HEAL_TIMEOUT_MS : WRITE_TIMEOUT_MS, this.nodes.call('commit', id))
     if (answer === undefined) throw new NotYet('a write is not acknowledged')
     const height = Number.parseInt(answer, 10) + 1
     this.observations.push({ peer: `the gateway of ${organization}`, question: ['transaction', id], answer, height })
@@ -349,7 +349,7 @@ export class Campaign {
         this.refused(error)
         if (performance.now() - since < HEAL_TIMEOUT_MS) continue
         for (const node of [...PEERS, ...this.orderers])
-          this.record(JSON.stringify(await within(WRITE_PATIENCE_MS, this.nodes.call('status', node)).catch(String)))
+          this.record(JSON.stringify(await within(WRITE_TIMEOUT_MS, this.nodes.call('status', node)).catch(String)))
         throw new Error(`the network does not heal: ${(error as Error).message}`)
       }
   }
@@ -372,6 +372,6 @@ export class Campaign {
 function within<T>(ms: number, call: Promise<T>): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>()
   const timer = setTimeout(() => reject(new NotYet(`no answer within ${ms} ms`)), ms)
-  call.then(resolve, reject)
+  void call.then(resolve, reject)
   return promise.finally(() => clearTimeout(timer))
 }
