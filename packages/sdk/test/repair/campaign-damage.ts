@@ -26,6 +26,8 @@ const WEIGHTS: Readonly<Record<string, number>> = {
 }
 /** Nothing else has what these stores say, so a node may ask for their files. They do not change during a round. */
 const CONSTANT = /^(base|keys|owner|trusted-msps\.json|chaincode-settings\.json)$/
+/** A consenter without its only Raft segment follows the chain, but does not vote until an operator admits it again. */
+const NEVER_DELETED = /\/raft\/log-\d+$/
 
 export class Dice {
   private readonly random
@@ -116,6 +118,7 @@ export async function damage(dice: Dice, files: readonly NodeFile[]): Promise<Ha
   const used = usedBytes(file)
   const [drawn, at, bit] = [dice.pick(KINDS), dice.below(used), dice.below(8)]
   const kind = used === 0 ? 'deletion' : drawn
+  if (kind === 'deletion' && NEVER_DELETED.test(path)) return undefined
   const fill = async (size: number, pattern: Uint8Array): Promise<void> => {
     const start = at - (at % size)
     await using handle = await open(path, 'r+')
@@ -142,9 +145,7 @@ function askedForBy({ node, path, store }: NodeFile, kind: Harm['kind']): string
   if (store === 'keys') return [path, `${node} lacks`, `${node}/msp`]
   if (store === 'recovery') return [`recovery/${name}`]
   // On a file system that may be shared, an unreadable lock may be another machine's.
-  if (CONSTANT.test(store) || (store === 'LOCK.heddle' && kind === 'EIO')) return [name]
-  // An orderer does not start without its only Raft segment.
-  return store === 'raft' && kind === 'deletion' && name.startsWith('log-') ? ['RAFT_'] : undefined
+  return CONSTANT.test(store) || (name === 'LOCK.heddle' && kind === 'EIO') ? [name] : undefined
 }
 
 export function putBack({ path, bytes }: Harm): void {
