@@ -26,8 +26,6 @@ const WEIGHTS: Readonly<Record<string, number>> = {
 }
 /** Nothing else has what these stores say, so a node may ask for their files. They do not change during a round. */
 const CONSTANT = /^(base|keys|owner|trusted-msps\.json|chaincode-settings\.json)$/
-/** A consenter without its only Raft segment follows the chain, but does not vote until an operator admits it again. */
-const NEVER_DELETED = /\/raft\/log-\d+$/
 
 export class Dice {
   private readonly random
@@ -118,7 +116,6 @@ export async function damage(dice: Dice, files: readonly NodeFile[]): Promise<Ha
   const used = usedBytes(file)
   const [drawn, at, bit] = [dice.pick(KINDS), dice.below(used), dice.below(8)]
   const kind = used === 0 ? 'deletion' : drawn
-  if (kind === 'deletion' && NEVER_DELETED.test(path)) return undefined
   const fill = async (size: number, pattern: Uint8Array): Promise<void> => {
     const start = at - (at % size)
     await using handle = await open(path, 'r+')
