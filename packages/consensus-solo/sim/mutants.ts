@@ -20,7 +20,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'block store: files of a killed process not synced in their folder',
     file: `${blockFiles}/recover.ts`,
-    find: 'if (last !== undefined) await disk.syncFolder(folder)',
+    find: 'if (at < segmentCount) await disk.syncFolder(folder)',
     replace: '',
     focus: { faults: ['power-failure-in-sync'] },
   },

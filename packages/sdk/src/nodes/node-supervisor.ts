@@ -54,7 +54,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   private rotateSigner: ((member: Member) => void) | undefined
   private openedTransport: Transport | undefined
   private isDropped = false
-  /** Counts the calls of `stop`, after which a restart that was under way must not be repeated. */
+  /** Counts the calls of `stop`, after which a restart that was in progress must not be repeated. */
   private stops = 0
   private restarting = Promise.resolve()
 
