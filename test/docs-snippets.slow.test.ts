@@ -57,7 +57,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json', 'history.ts'],
   [PRIVATE_DATA]: ['trade.ts', 'prices.ts', 'market.ts', 'stream.ts'],
   'docs/guides/deploy-a-consortium.md': ['exchange/orders.ts', 'buyer/network.yaml'],
-  [RECOVER]: ['verify.ts', 'restore-a-peer.ts'],
+  [RECOVER]: ['scrub.yaml', 'verify.ts', 'restore-a-peer.ts'],
   [GOVERN]: ['sign-in-turn.ts'],
   [SNAPSHOTS]: ['network.yaml', 'join-by-snapshot.ts'],
   [SERVICE]: ['counter.ts', 'network.yaml'],

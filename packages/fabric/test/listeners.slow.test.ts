@@ -167,8 +167,8 @@ it('follows the calls of its gateway to the next peer', async () => {
 })
 
 it('starts at the greatest height of its trusted peers', async () => {
-  await using behind = await twoPeers({ seed: 'same' })
-  await using peers = await twoPeers({ seed: 'same' })
+  await using networks = await withStuckCopy()
+  const { peers, stuck: behind } = networks
   await peers.local.submit('put', 'old')
   behind.first.statuses.set('ChaincodeEvents', Status.UNAVAILABLE)
   const streams = () => peers.first.calls.filter((method) => method === 'ChaincodeEvents').length

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Commands, Reply } from './campaign-nodes.ts'
 
 /** The code of a call whose process has ended. */
-export const DIED = 'DIED'
+const DIED = 'DIED'
 /** LevelDB ends the process with these at a damaged table. */
 const EXPECTED_SIGNALS = ['SIGKILL', 'SIGABRT', 'SIGSEGV', 'SIGBUS']
 
