@@ -1,3 +1,4 @@
+// @module-tag extended
 // What the fuzzer finds in protocols of which it knows nothing. `--reporter=verbose` shows how long each bug took.
 import process from 'node:process'
 import { fuzzProtocol } from '@heddle/testkit'

@@ -1,3 +1,4 @@
+// @module-tag extended
 // Every way of renewing certificates, for an organization from cryptogen and under wrong clocks.
 
 import { X509Certificate } from 'node:crypto'

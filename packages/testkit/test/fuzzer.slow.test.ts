@@ -1,3 +1,4 @@
+// @module-tag extended
 // What the fuzzer reports, on variations of the template. The Byzantine example tests how well it searches.
 import { definePlugin } from '@heddle/consensus-kit'
 import { orderingFromQuorum, type QuorumHost, type QuorumProtocol, type Value } from '@heddle/consensus-kit/quorum'

@@ -1,3 +1,4 @@
+// @module-tag extended
 import process from 'node:process'
 import { describe, expect, it } from 'vitest'
 import { planOf, simulate } from '../src/simulator.ts'

@@ -1,3 +1,4 @@
+// @module-tag extended
 // `npm run sim -- --scenario hostile-member --seed N` replays a seed with a log of its steps.
 import { describe, expect, it } from 'vitest'
 import { mutantProcess } from '../../../packages/testkit/sim/mutations.ts'

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { once } from 'node:events'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'

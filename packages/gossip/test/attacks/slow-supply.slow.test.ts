@@ -1,3 +1,4 @@
+// @module-tag extended
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../../src/anti-entropy/pull-protocol.ts'

@@ -1,3 +1,4 @@
+// @module-tag extended
 import type { Block } from '@heddle/api/ledger'
 import { utf8Bytes } from '@heddle/api/ledger'
 import {

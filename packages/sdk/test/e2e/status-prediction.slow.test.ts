@@ -1,3 +1,4 @@
+// @module-tag extended
 // Compares the verdict of a peer's status with real transactions through that peer. Each node is a network of its own, reached over TCP.
 
 import { mkdtemp, rm } from 'node:fs/promises'
