@@ -25,6 +25,7 @@ export class EventStreams {
     caller: Payer,
     reply: FastifyReply,
     read: (signal: AbortSignal, reached: (id: string, hash?: Uint8Array) => void) => AsyncIterable<Message>,
+    { startsWithId = true } = {},
   ): FastifyReply {
     const { tenant } = caller
     const slot = this.slots.usedByIdentity(tenant) < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
@@ -40,7 +41,8 @@ export class EventStreams {
     body.once('close', () => ended.abort())
     const reached = (id: string, hash?: Uint8Array) =>
       body.writableNeedDrain || body.write(`id: ${id}\n${hash ? `hash: ${Buffer.from(hash).toString('hex')}\n` : ''}\n`)
-    body.write(':\n\n')
+    // The first write sends the headers.
+    if (!startsWithId) body.write(':\n\n')
     const heartbeat = setInterval(() => body.writableNeedDrain || body.write(':\n\n'), HEARTBEAT_INTERVAL_MS).unref()
     void this.pump(read(ended.signal, reached), body, ended.signal).finally(() => {
       clearInterval(heartbeat)

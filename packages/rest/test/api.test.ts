@@ -295,6 +295,13 @@ describe('an event stream', () => {
     }
   })
 
+  it('begins with the ID of its start', async () => {
+    const closing = new AbortController()
+    onTestFinished(() => closing.abort())
+    const { body } = await send(url(`${COUNTER}/events`), { signal: closing.signal })
+    expect((await body!.pipeThrough(new TextDecoderStream()).getReader().read()).value).toMatch(/^id: \d+::::[0-9a-f]{64}\n\n/)
+  })
+
   it('is not ended by an event with very deep JSON', async () => {
     using live = await open(`${COUNTER}/events`)
     await live.next()

@@ -140,14 +140,15 @@ export function relayRoutes(
       seen: seenIn(body),
       sign: async () => signature,
     }
-    return streams.open(person, reply, async function* (signal, reached) {
+    const read: Parameters<EventStreams['open']>[2] = async function* (signal, reached) {
       const events = connection.chaincodeEvents({ ...call, onProgress: (next, hash) => reached(`${next}`, hash) }, signal)
       for await (const { payload, ...event } of events)
         yield [
           `${event.blockNumber}:${event.transactionId}`,
           () => ({ ...event, payload: Buffer.from(payload).toString('base64') }),
         ]
-    })
+    }
+    return streams.open(person, reply, read, { startsWithId: false })
   })
 }
 
