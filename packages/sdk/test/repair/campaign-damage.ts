@@ -27,6 +27,9 @@ const WEIGHTS: Readonly<Record<string, number>> = {
 /** Nothing else has what these stores say, so a node may ask for their files. They do not change during a round. */
 const CONSTANT = /^(base|keys|owner|trusted-msps\.json|chaincode-settings\.json)$/
 
+/** Narrows the search to some `KIND PATH`, so that a frequent fault does not hide a rare one. */
+const FOCUS = RegExp(process.env.HEDDLE_DAMAGE ?? '')
+
 export class Dice {
   private readonly random
 
@@ -106,7 +109,10 @@ export function filesOf(folder: string, node: string): NodeFile[] {
 /** The end of an open file may be space that is only reserved. */
 const usedBytes = ({ bytes }: NodeFile): number => bytes.findLastIndex((byte) => byte !== 0) + 1
 
-export async function damage(dice: Dice, files: readonly NodeFile[]): Promise<Harm | undefined> {
+export async function damage(dice: Dice, eligible: readonly NodeFile[]): Promise<Harm | undefined> {
+  const isWanted = (kind: string, { path }: NodeFile): boolean => FOCUS.test(`${kind} ${path}`)
+  const files = eligible.filter((each) => KINDS.some((kind) => isWanted(kind, each)))
+  if (files.length === 0) return undefined
   const store = dice.pick([...new Set(files.map((file) => file.store))], (name) => WEIGHTS[name] ?? 1)
   // A disk hits large files most often, but the small ones say how to read them.
   const isBySize = dice.below(3) > 0
@@ -114,7 +120,7 @@ export async function damage(dice: Dice, files: readonly NodeFile[]): Promise<Ha
   const file = dice.pick(inStore, (each) => (isBySize ? usedBytes(each) + 1 : 1))
   const { path, bytes } = file
   const used = usedBytes(file)
-  const [drawn, at, bit] = [dice.pick(KINDS), dice.below(used), dice.below(8)]
+  const [drawn, at, bit] = [dice.pick(KINDS.filter((kind) => isWanted(kind, file))), dice.below(used), dice.below(8)]
   const kind = used === 0 ? 'deletion' : drawn
   const fill = async (size: number, pattern: Uint8Array): Promise<void> => {
     const start = at - (at % size)

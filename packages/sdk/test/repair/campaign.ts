@@ -132,7 +132,13 @@ export class Campaign {
       for (let i = 0; i < WRITES_PER_ROUND / 2; i++) await this.tolerate(this.write(writes!))
     }
     await Promise.all([inFlight, writing(), this.askAll(questions!), killing])
-    await Promise.all(victims.map((node) => this.scrub(node)))
+    const findings = await Promise.all(victims.map((node) => this.scrub(node)))
+    for (const [i, node] of victims.entries()) {
+      // What a pass compares the ledger with is no part of the ledger, so its damage must not be held against that.
+      if (!this.harms.every((harm) => harm.node !== node || ['scrub', 'base'].includes(harm.store))) continue
+      const accusations = findings[i]!.filter((finding) => !/second state|snapshot|\/base\//.test(finding))
+      assert.deepEqual(accusations, [], `${node} blames its intact ledger`)
+    }
     // Some files are read only at a start, and their damage must not add to that of the next round.
     if ([...this.awaited].some(({ store }) => store === 'keys')) await this.reopen()
     else for (const node of victims) await this.restart(node)
