@@ -162,7 +162,9 @@ export class Campaign {
         return !CONSENSUS_STORES.test(file.store) && file !== blockFiles.at(-1) && !basename(file.path).startsWith('.origin')
       if (!hasNoThirdCopy || !blockFiles.includes(file)) return true
       const age = blockFiles.length - 1 - blockFiles.indexOf(file)
-      return node === victims[0] ? age === 0 : age > blockFiles.length / 2
+      // After a deletion, an older file would be the last one.
+      const isFirstHarm = !this.harms.some((harm) => harm.node === node && harm.store === 'blocks')
+      return node === victims[0] ? age === 0 && isFirstHarm : age > blockFiles.length / 2
     }
     const isIntact = ({ path }: NodeFile) => !this.harms.some((harm) => harm.path === path)
     const harm = await damage(dice, files.filter(isIntact).filter(leavesGoodCopy))
