@@ -1,6 +1,8 @@
 // The process of the campaign's nodes. LevelDB may abort it at a damaged table, so the search does not share it.
 
-import { createHash, randomUUID } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
+import { existsSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -42,8 +44,21 @@ const commands = {
   stop: (name: string) => records.node(name).stop(),
   status: (name: string) => records.node(name).status(),
   scrub: (name: string) => records.node(name).scrub('main'),
-  backUp: (name: string) => backUpNode(records.network.config, name, join(records.folder, `${randomUUID()}.tar`)),
   missing: (name: string) => records.network.peer(name).missingPrivateData('main'),
+
+  /** Returns the path of the archive, which replaces the one before. */
+  async backUp(name: string): Promise<string> {
+    const archive = join(records.folder, 'backup.tar')
+    await rm(archive, { force: true })
+    await backUpNode(records.network.config, name, archive)
+    return archive
+  },
+
+  /** No question reads this key. */
+  async addBallast(mebibytes: number): Promise<void> {
+    // A value is in the proposal and in the write set.
+    for (let i = 0; i < mebibytes; i++) await records.contract().submit('put', '~', randomBytes(1 << 18).toString('hex'))
+  },
 
   /** Stops a peer in the middle of a pass, which leaves its second state behind. */
   async interruptScrub(name: string): Promise<void> {
@@ -57,6 +72,26 @@ const commands = {
     await peer.start()
     while (peer.status().channels[0]?.scrub?.progress?.stage === 'blocks') await setImmediate()
     await peer.stop()
+  },
+
+  /** Blocks the process in the middle of a pass, while its second state is open and has tables, until a file is removed. */
+  async freezeInScrub(name: string, file: string): Promise<void> {
+    const peer = records.network.peer(name)
+    const progress = () => peer.status().channels[0]?.scrub?.progress
+    const isBefore = (block: number) =>
+      progress()?.stage === 'blocks' || (progress()?.stage === 'replay' && progress()!.block < block)
+    const middle = peer.height('main') - 8
+    let isOver = false
+    const end = () => (isOver = true)
+    void peer.scrub('main').then(end, end)
+    while (!isOver && (progress() === undefined || isBefore(middle))) await setImmediate()
+    await peer.stop()
+    await peer.start()
+    // The pass resumes a moment later, unless it had ended.
+    for (const since = performance.now(); progress() === undefined && performance.now() - since < 1000; ) await setImmediate()
+    while (isBefore(Number.POSITIVE_INFINITY)) await setImmediate()
+    writeFileSync(file, '')
+    while (existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
   },
 
   async prune(name: string): Promise<number> {
