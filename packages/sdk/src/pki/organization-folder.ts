@@ -311,8 +311,15 @@ export function checkKeyPair(
 ): void {
   const corrupt = (message: string) => new NetworkError('NETWORK_DATA_CORRUPT', message, { path: folder })
   const { bits } = parseCertificate(pemBlock(certificate).bytes).publicKey
+  const publicKeyOf = (key: Uint8Array): Uint8Array => {
+    try {
+      return signingKey(key).publicKey.bits
+    } catch (error) {
+      throw corrupt(`the key in ${join(folder, 'msp')} is damaged: ${(error as Error).message}; restore it from a backup`)
+    }
+  }
   // An external key is tested when its node starts.
-  if (privateKey !== undefined && Buffer.compare(bits, signingKey(privateKey).publicKey.bits) !== 0)
+  if (privateKey !== undefined && Buffer.compare(bits, publicKeyOf(privateKey)) !== 0)
     throw corrupt(`the key in ${folder} does not match the certificate`)
   const presented = presentedCertificate(certificate)
   if (!authorities.some((authority) => presented.isIssuedBy(authority)))

@@ -143,6 +143,18 @@ describe('a backup', () => {
     await expect(backUp(site)).resolves.toBeDefined()
   })
 
+  it('fails if the settings of its chaincodes are damaged or unreadable, and names their file', async () => {
+    const site = await Site.create()
+    const path = join(site.folder, 'nodes', PEER, 'chaincode-settings.json')
+    {
+      using sectors = new BadSectors()
+      await sectors.add([path], 'format')
+      await expect(backUp(site)).rejects.toMatchObject({ code: 'DISK_FAILED', message: expect.stringContaining(path) })
+    }
+    await flipText([path], 'format')
+    await expect(backUp(site)).rejects.toThrow('chaincode-settings.json is damaged')
+  })
+
   it('fails if the base snapshot is damaged', async () => {
     const site = await Site.create()
     const number = await site.put('a', 'a value in the snapshot')

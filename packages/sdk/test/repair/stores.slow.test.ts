@@ -334,6 +334,16 @@ describe('what cannot be derived is reported and kept', () => {
     expect(await readFile(path)).toEqual(damaged)
   })
 
+  it('a key that can be parsed, but whose scalar has changed', async () => {
+    const site = await Site.create()
+    await site.network.stop()
+    const path = (await filesIn(site.folder)).find((each) => /peer0\.org2.*keystore/.test(each))!
+    const text = await readFile(path, 'utf8')
+    const at = text.indexOf('\n') + 56
+    await overwrite(path, at, Buffer.from(text[at] === 'A' ? 'B' : 'A'))
+    await expect(site.start()).rejects.toThrow(/the key in .*peer0\.org2.msp is damaged/)
+  })
+
   it('the record of trusted MSPs', async () => {
     const site = await Site.create()
     const path = (await filesIn(join(site.folder, 'nodes', PEER))).find((each) => each.includes('trusted'))!

@@ -3,15 +3,15 @@
 // block. The former are therefore read before the end of each chain is fixed, and the latter afterward.
 
 import { statSync } from 'node:fs'
-import { readdir, readFile, stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
 import { isForeignEntry } from '@heddle/api/internal/files/list-folder'
 import { Block } from '@heddle/api/ledger'
-import type { Disk } from '@heddle/api/utilities'
+import { type Disk, DiskError, readFile } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { scrubRecordFile } from '@heddle/core/internal/flow/scrub/scrub-record'
-import { CHAINCODE_SETTINGS_FILE } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
+import { CHAINCODE_SETTINGS_FILE, readSettings } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
 import { numbersIn } from '@heddle/core/internal/node/peer/snapshots/base'
 import { KEY_FOLDERS } from '@heddle/core/internal/node/staged-restore'
 import { readStart, START_FILE } from '@heddle/storage/internal/block-store/chain-start'
@@ -82,7 +82,7 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     'state-owner',
     CHAINCODE_SETTINGS_FILE,
   ])
-    if (await disk.exists(path)) early.set(path, await readFile(join(folder, path)).catch(changedIfMissing))
+    if (await disk.exists(path)) early.set(path, await readFile(disk, path).catch(changedIfMissing))
   const chains: Chain[] = []
   for (const name of names) chains.push(await fixChain(disk, name, dataFolder).catch(changedIfMissing))
   const whole = [...keys, ...chains.flatMap(({ base }) => base)]
@@ -105,6 +105,7 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     for (const name of names) await checkPrivateData(disk, name)
   }
 
+  await readSettings(disk)
   for (const name of names) await checkPrivateData(disk, name).then(() => checkLedgerFiles(disk, name))
   for (const path of whole) if (path.startsWith('chaincodes/')) await checkPackage(join(folder, path)).catch(changedIfMissing)
   let bytes = 0
@@ -200,7 +201,7 @@ async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
 }
 
 function changedIfMissing(error: unknown): never {
-  const { code, path } = error as NodeJS.ErrnoException
+  const { code, path } = (error instanceof DiskError ? (error.cause ?? error) : error) as NodeJS.ErrnoException
   if (code !== 'ENOENT') throw error
   throw new BackupError('BACKUP_SOURCE_CHANGED', `the node removed ${path} during the backup`, { path }, { cause: error })
 }

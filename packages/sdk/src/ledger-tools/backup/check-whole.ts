@@ -2,7 +2,9 @@
 
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
+import { pipeline } from 'node:stream/promises'
 import { ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
+import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { type Disk, messageOf } from '@heddle/api/utilities'
 import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import { readTrustRecord } from '@heddle/core/internal/node/peer/private-data/trusted-msps'
@@ -35,7 +37,7 @@ export async function checkLedgerFiles(disk: Disk, channel: string): Promise<voi
 /** @throws BackupError BACKUP_SOURCE_DAMAGED if a chaincode package does not have the hash that is its name */
 export async function checkPackage(path: string): Promise<void> {
   const hash = createHash('sha256')
-  for await (const chunk of createReadStream(path)) hash.update(chunk)
+  await pipeline(createReadStream(path), hash).catch((error: unknown) => Promise.reject(diskError(error, 'read', path)))
   if (!path.endsWith(`${hash.digest('hex')}.tar.gz`))
     throw new BackupError('BACKUP_SOURCE_DAMAGED', `${path} is damaged; install the package again, or remove the file`, { path })
 }

@@ -43,7 +43,8 @@ export class LiveFile implements AsyncDisposable {
       size: (await handle.stat()).size,
       read: (offset: number, length: number) => readAt(handle, offset, length).catch(failedRead(path)),
     }
-    return new LiveFile(path, handle, stored, await unpacked(stored), mark)
+    const content = await unpacked(stored).catch((error: unknown) => handle.close().then(() => Promise.reject(error)))
+    return new LiveFile(path, handle, stored, content, mark)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
