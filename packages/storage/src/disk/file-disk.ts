@@ -93,6 +93,13 @@ class FileDisk implements Disk {
   }
 }
 
+class ReadingFileDisk extends FileDisk {
+  override async open(path: string): Promise<DiskFile> {
+    const real = this.realPath(path)
+    return RealFile.openForReading(real).catch((error: unknown) => Promise.reject(diskError(error, 'open', real)))
+  }
+}
+
 function isMissing(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException).code
   return code === 'ENOENT' || code === 'ENOTDIR'
@@ -101,4 +108,9 @@ function isMissing(error: unknown): boolean {
 /** Returns a disk that stores its data under `root`. The folder is created on demand. */
 export function fileDisk(root: string): Disk {
   return new FileDisk(root)
+}
+
+/** Like `fileDisk`, but its files need no write access, so the folder may be on a read-only mount. */
+export function readingFileDisk(root: string): Disk {
+  return new ReadingFileDisk(root)
 }

@@ -54,6 +54,11 @@ export class RealFile implements DiskFile {
     this.reserves = reserves
   }
 
+  static async openForReading(path: string): Promise<RealFile> {
+    const fd = await openFile(path, 'r')
+    return new RealFile(path, fd, (await statFile(fd)).size, false)
+  }
+
   static async open(path: string, create: boolean, reserves: boolean, secret = false): Promise<RealFile> {
     let fd: number
     try {

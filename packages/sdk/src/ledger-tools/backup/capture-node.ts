@@ -17,7 +17,7 @@ import { KEY_FOLDERS } from '@heddle/core/internal/node/staged-restore'
 import { readStart, START_FILE } from '@heddle/storage/internal/block-store/chain-start'
 import { BLOCK_FILE_FORMAT } from '@heddle/storage/internal/block-store/frame'
 import { segmentPath, segmentsEnd } from '@heddle/storage/internal/block-store/segment'
-import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { readingFileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { PRIVATE_FILE_FORMAT } from '@heddle/storage/internal/private-data/private-file-store'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import { checkLedgerFiles, checkPackage, checkPrivateData } from './check-whole.ts'
@@ -59,7 +59,7 @@ interface Chain {
 export async function captureNode(config: NetworkConfig, node: string, { withKeys = false } = {}): Promise<NodeCapture> {
   const located = locateNode(config, node, 'BACKUP_NOT_POSSIBLE')
   const { role, mspId, folder, dataFolder } = located
-  const disk = fileDisk(folder)
+  const disk = readingFileDisk(folder)
   const isLedger = (name: string): boolean =>
     statSync(join(folder, ledgerFolder(name)), { throwIfNoEntry: false })?.isFile() !== true
   const names = (await disk.list(LEDGERS_FOLDER)).filter(isLedger)

@@ -8,7 +8,7 @@ import { asBuffer, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { readStart, START_FILE, type StoredStart } from '@heddle/storage/internal/block-store/chain-start'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from '@heddle/storage/internal/block-store/frame'
 import { unpacked } from '@heddle/storage/internal/block-store/packed-file'
-import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { readingFileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { VerifyError } from './errors.ts'
 import { fabricBlocks, firstFabricNumber } from './fabric-block-file.ts'
 import type { StoredBlock } from './stored-block.ts'
@@ -130,7 +130,7 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     names.splice(0, i)
     break
   }
-  const start = from === 0 ? undefined : await readStart(fileDisk(folder), '.')
+  const start = from === 0 ? undefined : await readStart(readingFileDisk(folder), '.')
   let number = from === 0 ? 0 : undefined
   let [done, total] = [0, 0]
   for (const name of names) total += (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0
