@@ -59,7 +59,7 @@ export async function readAdopted(
     if (role === undefined && kind === 'user') continue
     if (role === undefined) throw bad(`the certificate in ${folder} ${checkRole(certificate, roles[0])}`)
     if (members.has(name)) throw bad(`${folder} is the second folder of ${name}; rename it so that its first label differs`)
-    checkKeyPair(folder, certificate, privateKey, authoritiesOf(definition))
+    checkKeyPair(join(folder, 'msp'), certificate, privateKey, authoritiesOf(definition))
     const key = privateKey !== undefined || (hasExternalKeys && kind !== 'user') ? memberKey(privateKey) : { privateKey: '' }
     members.set(name, { name, mspId, role, certificate, ...key, identity: serializeIdentity(mspId, certificate) })
   }

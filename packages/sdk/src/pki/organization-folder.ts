@@ -134,7 +134,7 @@ export class OrganizationFolder {
           path: this.path,
           member,
         })
-      checkKeyPair(join(this.path, folder), certificate, privateKey, [authority.certificate])
+      checkKeyPair(join(this.path, folder, 'msp'), certificate, privateKey, [authority.certificate])
       identities.add({
         name: member,
         mspId,
@@ -315,7 +315,7 @@ export function checkKeyPair(
     try {
       return signingKey(key).publicKey.bits
     } catch (error) {
-      throw corrupt(`the key in ${join(folder, 'msp')} is damaged: ${(error as Error).message}; restore it from a backup`)
+      throw corrupt(`the key in ${folder} is damaged: ${(error as Error).message}; restore it from a backup`)
     }
   }
   // An external key is tested when its node starts.
