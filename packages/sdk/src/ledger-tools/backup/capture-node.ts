@@ -105,6 +105,7 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     for (const name of names) await checkPrivateData(disk, name)
   }
 
+  // This throws if the settings are damaged, because a peer that is restored with them would not start.
   await readSettings(disk)
   for (const name of names) await checkPrivateData(disk, name).then(() => checkLedgerFiles(disk, name))
   for (const path of whole) if (path.startsWith('chaincodes/')) await checkPackage(join(folder, path)).catch(changedIfMissing)

@@ -4,13 +4,13 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { pipeline } from 'node:stream/promises'
 import { ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
-import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { type Disk, messageOf } from '@heddle/api/utilities'
 import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import { readTrustRecord } from '@heddle/core/internal/node/peer/private-data/trusted-msps'
 import { retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
 import { FileRegister } from '@heddle/storage/internal/private-data/file-register'
 import { BackupError } from './errors.ts'
+import { failedRead } from './live-file.ts'
 
 /** @throws BackupError BACKUP_SOURCE_DAMAGED if a peer has lost private data, and has not yet got it back or recorded it as missing */
 export async function checkPrivateData(disk: Disk, channel: string): Promise<void> {
@@ -37,7 +37,7 @@ export async function checkLedgerFiles(disk: Disk, channel: string): Promise<voi
 /** @throws BackupError BACKUP_SOURCE_DAMAGED if a chaincode package does not have the hash that is its name */
 export async function checkPackage(path: string): Promise<void> {
   const hash = createHash('sha256')
-  await pipeline(createReadStream(path), hash).catch((error: unknown) => Promise.reject(diskError(error, 'read', path)))
+  await pipeline(createReadStream(path), hash).catch(failedRead(path))
   if (!path.endsWith(`${hash.digest('hex')}.tar.gz`))
     throw new BackupError('BACKUP_SOURCE_DAMAGED', `${path} is damaged; install the package again, or remove the file`, { path })
 }

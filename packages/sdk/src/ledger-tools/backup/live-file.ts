@@ -111,6 +111,7 @@ async function readAt(handle: FileHandle, offset: number, length: number): Promi
   return buffer
 }
 
-function failedRead(path: string): (error: unknown) => Promise<never> {
+/** Returns a handler that adds the file's path, which Node's error for a failed read lacks. */
+export function failedRead(path: string): (error: unknown) => Promise<never> {
   return (error) => Promise.reject(diskError(error, 'read', path))
 }
