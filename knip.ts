@@ -19,7 +19,7 @@ export default {
   // The tools of the site are installed separately, so knip could not resolve them.
   ignore: ['docs/tooling/**'],
   // Tests run these programs of the operating system.
-  ignoreBinaries: ['apt-get', 'cc', 'docker-compose', 'java', 'keytool', 'mount', 'mvn', 'openssl', 'softhsm2-util'],
+  ignoreBinaries: ['apt-get', 'cc', 'docker-compose', 'java', 'keytool', 'mount', 'mvn', 'openssl', 'softhsm2-util', 'unshare'],
   workspaces: {
     '.': {
       entry: [
