@@ -1,6 +1,7 @@
 import { cp, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { definePlugin } from '@heddle/api/chaincode-runtime'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
@@ -19,6 +20,7 @@ import {
 import { hostOf, readMspFolder } from '@heddle/sdk/host'
 import type { UserIdentity } from '@heddle/sdk/types'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { MIN_REDIAL_MS } from '../../../client/src/grpc/limits.ts'
 import { freeAddresses, startServing } from '../../../fabric/test/processes.fixture.ts'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
@@ -266,7 +268,8 @@ describe('a network whose nodes have addresses', () => {
     const own = { endorsingOrganizations: ['Org1MSP'] }
     await expect(contract.evaluate('get', 'a', own)).rejects.toMatchObject({ duty: 'retry' })
     gate.resolve()
-    await starting
+    // After a refused connection, the client does not dial again for this long, and the peer may start sooner.
+    await Promise.all([starting, setTimeout(MIN_REDIAL_MS)])
     expect(text(await contract.evaluate('get', 'a', own))).toBe('1')
   })
 
