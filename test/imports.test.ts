@@ -114,6 +114,30 @@ describe('between packages', () => {
     expect(wrong).toEqual([])
   })
 
+  it('the eight, which every network installs, need only these libraries', () => {
+    const libraries = packages
+      .filter(({ name }) => BASE.includes(name))
+      .map(({ name, dependencies }) => [name, Object.keys(dependencies).filter((each) => heddlePackageOf(each) === undefined)])
+    expect(Object.fromEntries(libraries)).toEqual({
+      api: ['@exodus/bytes', '@noble/hashes'],
+      'chaincode-node': ['long', 'yaml', 'fabric-contract-api', 'fabric-shim'],
+      client: ['@grpc/grpc-js', 'yaml'],
+      'consensus-kit': [],
+      core: ['ajv', 'import-meta-resolve', 'reflect-metadata', 'tsyringe'],
+      'identity-x509': [
+        '@noble/curves',
+        '@noble/hashes',
+        '@peculiar/asn1-csr',
+        '@peculiar/asn1-ecc',
+        '@peculiar/asn1-pkcs8',
+        '@peculiar/asn1-schema',
+        '@peculiar/asn1-x509',
+      ],
+      sdk: ['diff', 'pino', 'prom-client', 'tar-stream', 'yaml'],
+      storage: ['classic-level', 'lru-cache', 're2js'],
+    })
+  })
+
   it('packages reach each other by published names, never by relative paths', () => {
     const folderOf = (path: string): string => path.split('/', 2).join('/')
     const files = [...packages.flatMap(({ product }) => product), ...examples]

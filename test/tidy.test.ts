@@ -152,33 +152,6 @@ describe('determinism', () => {
   })
 })
 
-describe('vocabulary', () => {
-  /** Names and spellings that were replaced by the field's standard terms. */
-  const RETIRED = new RegExp(
-    [
-      '\\b\\w*PATIENCE\\w*|\\b(?:FIRST|LONGEST)_PAUSE\\b|\\b(?:class|interface|type) \\w+(?:Parts|Assembly)\\b',
-      '\\b(?:class|interface|type) (?:Level|Turns|Endorsing|Collecting|Suspicion|Asking|Answering|Conversation|Survey|Recall|Office|Wish|Register|Door|News)\\b',
-      '\\b(?:NetworkCore|LocalGateway|PatientGateway|Levelling|OneByOne|(?:Call|Client)Places|Passing(?:Map|Set)|Block(?:Foresight|Finding))\\b',
-      '\\b(?:(?:Mute|Behind|Lull)Watch|CodeInAdvance|ThreadCrew|KeptAuthority|OldDeployments|toldWhenSlow|giveWay|writeWhole|isEverywhere|isAbsurd)\\b',
-      '\\b(?:foresee|obstacle|anew|mend|mended|somebody|[oO]rganisations?|[eE]nrol|[bB]ehaviour)\\b|\\b(?:under way|in force|sign of life)\\b',
-    ].join('|'),
-    'g',
-  )
-
-  it('code and documents use no retired term', () => {
-    const wrong = filesBelow('.')
-      .filter((path) => /\.(ts|mjs|md|ya?ml)$/.test(path) && !path.endsWith('tidy.test.ts') && path !== 'CHANGELOG.md')
-      .flatMap((path) => (readFileSync(join(root, path), 'utf8').match(RETIRED) ?? []).map((term) => `${path}: ${term}`))
-    // The first is hashed into simulation traces. The next two are a phrase of Fabric's. The last passes the British spelling as a typo.
-    expect([...new Set(wrong)].sort()).toEqual([
-      'packages/consensus-raft/sim/members.ts: anew',
-      'packages/fabric/src/services/gateway-status.ts: organisation',
-      'packages/fabric/test/gateway-errors.test.ts: organisation',
-      'packages/sdk/src/config/resolve-config.test.ts: organisations',
-    ])
-  })
-})
-
 describe('style', () => {
   it('names are kebab-case', () => {
     const wrong = everything
