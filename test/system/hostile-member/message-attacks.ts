@@ -12,7 +12,6 @@ const SERVICES = [
   'directory',
   'endorse',
   'gossip',
-  'newest-block',
   'orderer-progress',
   'private-data-offer',
   'private-data-pull',

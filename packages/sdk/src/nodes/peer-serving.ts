@@ -14,7 +14,7 @@ import { ChaincodePreloaderToken, CommitSettingsToken, PrivateDataOptionsToken }
 import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import type { Provider } from '@heddle/core/internal/compose/provider'
 import { useFactory, useStep } from '@heddle/core/internal/compose/provider'
-import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '@heddle/core/internal/flow/deliver/serve-orderers'
+import { serveBlocksToOrderers, stopServingOrderers } from '@heddle/core/internal/flow/deliver/serve-orderers'
 import { MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
 import { BlockSourcesToken } from '@heddle/core/internal/node/peer/dissemination-host'
 import { EndorsementForecaster } from '@heddle/core/internal/node/peer/gateway/endorsement-forecast'
@@ -115,8 +115,7 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
     'ServeOrderers',
     [Tokens.Transport, ChannelName, PeerChannelToken, IdentityProvider],
     (transport, name, channel, provider) => {
-      const { committer, ledger, environment } = channel
-      serveNewestBlock(transport, name, () => ledger.block(ledger.height - 1))
+      const { committer, environment } = channel
       const isMember = ({ bytes }: Identity) => unlessRefused(() => channel.host.member(bytes)) !== undefined
       serveBlocksToOrderers(transport, { channel: name, chain: committer, provider, clock: environment.clock }, isMember)
       return () => stopServingOrderers(transport, name)

@@ -1,23 +1,10 @@
 import type { Identity } from '@heddle/api'
-import { Block } from '@heddle/api/ledger'
-import { BlockMetadataIndex } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { DeliverService, type DeliverServiceDeps } from './deliver-service.ts'
 
-const SERVICE = 'newest-block'
 const ORDERER_READERS_POLICY = '/Channel/Orderer/Readers'
-const EMPTY = new Uint8Array(0)
-
-/** Lets orderers of release 0.4 query a peer's chain tip. The response is the header of its last block with the orderers' signatures. */
-export function serveNewestBlock(transport: Transport, channel: string, newest: () => Promise<Block | undefined>): void {
-  transport.onRequest(SERVICE, channel, async () => {
-    const block = await newest()
-    if (block === undefined) return EMPTY
-    return Block.of(block.header, [], [block.metadataAt(BlockMetadataIndex.SIGNATURES)]).encode()
-  })
-}
 
 /**
  * Lets orderers fetch blocks that they have lost from a peer. Those who could get the headers from an orderer may fetch them here too, to
@@ -44,6 +31,5 @@ export function serveBlocksToOrderers(
 }
 
 export function stopServingOrderers(transport: Transport, channel: string): void {
-  transport.withdraw(SERVICE, channel)
   transport.withdraw('deliver', channel)
 }
