@@ -13,15 +13,7 @@ import { bytes } from './protobuf/field.ts'
 import { message } from './protobuf/message.ts'
 import { decodeTxRwSet } from './rwset-view.ts'
 import { MAX_SIGNATURE_BYTES } from './signature-size.ts'
-import {
-  agreedCost,
-  BlockCost,
-  type Cost,
-  costExcess,
-  MAX_BLOCK_COST,
-  MAX_TRANSACTION_COST,
-  payloadCost,
-} from './transaction-cost.ts'
+import { BlockCost, type Cost, costExcess, MAX_BLOCK_COST, MAX_TRANSACTION_COST, payloadCost } from './transaction-cost.ts'
 
 const MIB = 1024 * 1024
 const costOf = async (envelope: Promise<Uint8Array>): Promise<Cost> => new EnvelopeView(await envelope).cost
@@ -58,7 +50,6 @@ it.each(['_lifecycle', 'lscc'])('refuses a large definition in %s, wherever its 
   expect(costExcess(await defining(600 * 1024), channel())).toBeUndefined()
   const large = await defining(MIB)
   expect(costExcess(large, channel())?.message).toMatch(/for its metadata.*fewer collections/)
-  expect(costExcess(agreedCost(large), channel())).toBeUndefined()
   const fields = [{ namespace: 'cc', rwset: KVRWSet.encode(writes(1, MIB).cc.kv) }, { namespace }]
   const renamed = Buffer.concat(fields.map((each) => NsReadWriteSet.encode(each)))
   const results = message('Results', { namespace: bytes(2) }).encode({ namespace: renamed })
@@ -183,13 +174,6 @@ describe('a refusal names the cost, the maximum and the largest part', () => {
     const payload = Payload.encode({ header: { channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG_UPDATE }) }, data })
     expect(costExcess(new EnvelopeView(Envelope.encode({ payload })).cost, channel())?.data.largestPart).toBe('keys')
   })
-})
-
-it('the agreed cost is the one that release 0.4 computes', async () => {
-  const plan = { cc: { ranges: [summarizedRange(3), {}], ...policyOf(200_000), writes: { ['k'.repeat(70_000)]: 'v' } } }
-  const envelope = await transaction(plan, { nonce: 'fixed' })
-  // Measured with release 0.4. Orderers that disagree about it reject each other's batches.
-  expect(agreedCost(new EnvelopeView(envelope).cost).total).toBe(34_767)
 })
 
 describe('no encoding hides work', () => {

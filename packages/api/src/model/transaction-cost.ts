@@ -346,15 +346,6 @@ export function envelopeCost(envelope: {
 }
 
 /**
- * Returns a cost at the prices of release 0.4, which has no `ranges` and `metadata`. An orderer of a crash-tolerant channel judges by it
- * whatever another orderer has accepted. With higher prices it would reject what an older one has forwarded or logged.
- */
-export function agreedCost(cost: Cost): Cost {
-  const added = cost.ranges + cost.metadata
-  return added === 0 ? cost : { ...cost, ranges: 0, metadata: 0, total: cost.total - added }
-}
-
-/**
  * Adds up the cost of the transactions in a block. It differs from the sum of their totals only in `certificates`:
  * - An endorser's certificate counts once, because a peer remembers its verdict.
  * - A creator's certificate does not count. The orderer has checked it too, within its owner's share, and the batch size bounds their number.

@@ -1,5 +1,5 @@
 import type { EnvelopeView } from '../model/envelope-view.ts'
-import { agreedCost, type Cost, type CostContext, costExcess } from '../model/transaction-cost.ts'
+import { type Cost, type CostContext, costExcess } from '../model/transaction-cost.ts'
 import type { Submission } from '../ports/ordering-service.ts'
 import { OrderError } from './errors.ts'
 
@@ -25,11 +25,6 @@ export function costRefusal(cost: Cost, config: CostContext): OrderError | undef
  */
 export function queueWeight({ bytes, cost }: Pick<EnvelopeView, 'bytes' | 'cost'>): number {
   return Math.max(bytes.length, Math.ceil(cost.total / 2))
-}
-
-/** Returns the `queueWeight` of an envelope that another orderer has accepted, perhaps at older prices. */
-export function forwardedWeight({ bytes, cost }: EnvelopeView): number {
-  return queueWeight({ bytes, cost: agreedCost(cost) })
 }
 
 /** Returns the serialized form of an envelope in a batch. */

@@ -1,6 +1,6 @@
 import { HeddleError } from '@heddle/api'
 import { MAX_QUEUED_CONFIG_UPDATES } from '@heddle/api/internal/ordering/limits'
-import { forwardedWeight } from '@heddle/api/internal/ordering/submission'
+import { queueWeight } from '@heddle/api/internal/ordering/submission'
 import type { EnvelopeView } from '@heddle/api/ledger'
 import type { BlockCutter, ChannelHost, ConfigSubmission, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
@@ -37,7 +37,7 @@ export interface LeaderIntakeDeps {
   readonly driver: Pick<LeaderDriver, 'timing' | 'isInstant' | 'propose' | 'admitConfig'>
   /** The network's clock, which may be manual. */
   readonly batchClock: Clock
-  /** The most that queued forwarded envelopes may weigh; see `forwardedWeight`. Above it, followers must wait. */
+  /** The most that queued forwarded envelopes may weigh; see `queueWeight`. Above it, followers must wait. */
   readonly maxForwardedBytes: number
   /** The milliseconds after which a forwarded envelope that is not proposed yet is refused. */
   readonly submitTimeout: number
@@ -200,7 +200,7 @@ export class LeaderIntake {
         return false
       }
       this.forwarded++
-      this.forwardedBytes += forwardedWeight(item.submission.envelope)
+      this.forwardedBytes += queueWeight(item.submission.envelope)
     }
     if (item.own !== undefined) this.deps.submissions.setState(item.own, 'held')
     if (item.isConfig) this.acceptConfig(item)
@@ -407,7 +407,7 @@ export class LeaderIntake {
     for (const { origin, submission } of items) {
       if (origin === undefined) continue
       this.forwarded = Math.max(0, this.forwarded - 1)
-      this.forwardedBytes = Math.max(0, this.forwardedBytes - forwardedWeight(submission.envelope))
+      this.forwardedBytes = Math.max(0, this.forwardedBytes - queueWeight(submission.envelope))
     }
     if (this.isFull && this.forwardedBytes < this.deps.maxForwardedBytes / 2) {
       this.isFull = false

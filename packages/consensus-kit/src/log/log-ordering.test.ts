@@ -1,5 +1,4 @@
 import type { OrderingService } from '@heddle/api'
-import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
 import { LogError } from '@heddle/api/internal/ordering/errors'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import type { OrderedLog } from '@heddle/api/internal/ports/ordered-log'
@@ -40,7 +39,7 @@ it('does not wait for the log to start if the orderer is stopped while opening i
   expect(calls).toEqual(['stop'])
 })
 
-it('cuts and keeps what an orderer of release 0.4 has appended, whatever it costs now', async () => {
+it('cuts and keeps what is already in the log, whatever it costs now', async () => {
   const [logs, wire] = [new MemoryLogs(seededRandom('log')), new Wire()]
   const genesis = testGenesis()
   const start = async (name: string) => {
@@ -56,10 +55,14 @@ it('cuts and keeps what an orderer of release 0.4 has appended, whatever it cost
   await using reader = await start('orderer1')
   const envelopes = await Promise.all([1, 2, 3].map(() => transaction({ cc: { ranges: [summarizedRange(4)] } })))
   await expect(reader.host.broadcast(envelopes[0]!)).rejects.toMatchObject({ code: 'ORDER_TOO_LARGE' })
-  // The writer submits them as the ingress of release 0.4 does. Each is above the cost of a whole block at the new prices.
+  // The writer appends them at a lower price, as release 0.4 did. Each is above the cost of a whole block at the present prices.
   const { service } = writer.host as unknown as { service: OrderingService }
   const views = envelopes.map((each) => new EnvelopeView(each))
-  await Promise.all(views.map((view) => service.submit({ ...submissionOf(view, 0), cost: agreedCost(view.cost) })))
+  await Promise.all(
+    views.map((view) =>
+      service.submit({ ...submissionOf(view, 0), cost: { ...view.cost, ranges: 0, total: view.cost.total - view.cost.ranges } }),
+    ),
+  )
   await vi.waitFor(() => expect(reader.store.height).toBe(writer.store.height))
   for (const { store } of [writer, reader]) expect(store.blocks.slice(1).map(({ data }) => data.length)).toEqual([3])
   expect(reader.store.blocks[1]!.hash()).toEqual(writer.store.blocks[1]!.hash())

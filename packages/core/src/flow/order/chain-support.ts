@@ -2,7 +2,6 @@ import type { IdentityProvider, OrderingService } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
 import type { Signer } from '@heddle/api/identity'
 import { DEFAULT_IN_FLIGHT_CAPACITY } from '@heddle/api/internal/ordering/limits'
-import { costRefusal } from '@heddle/api/internal/ordering/submission'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { SerializedIdentity } from '@heddle/api/model'
@@ -206,7 +205,6 @@ export class ChainSupport {
     const { config } = this.chain
     return (
       deadlineRefusal(envelope, this.deps.environment.clock, this.inFlight) ??
-      costRefusal(envelope.cost, config) ??
       (this.deps.isSharedWithFabric === true ? limitRefusal(envelope, config) : undefined)
     )
   }

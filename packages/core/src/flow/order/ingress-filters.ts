@@ -1,6 +1,5 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
 import type { PublicKey, SignatureVerifier } from '@heddle/api/identity'
-import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
 import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from '@heddle/api/internal/ordering/limits'
 import { costRefusal, envelopeSize } from '@heddle/api/internal/ordering/submission'
@@ -272,14 +271,13 @@ export class IngressFilters {
   }
 
   /**
-   * Checks the size and the cost of a transaction or config update. The consenters of a BFT channel all have the same prices. Other
-   * orderers may still run release 0.4, so there only `ChainSupport.refusalOf` checks the full cost.
+   * Checks the size and the cost of a transaction or config update.
    *
    * @throws OrderError ORDER_TOO_LARGE
    */
   assertAffordable(config: ChannelConfig, envelope: EnvelopeView): void {
     this.assertSize(config, envelope)
-    const refusal = costRefusal(config.ordering.quorum > 0 ? envelope.cost : agreedCost(envelope.cost), config)
+    const refusal = costRefusal(envelope.cost, config)
     if (refusal !== undefined) throw refusal
   }
 

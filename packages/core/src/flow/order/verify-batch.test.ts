@@ -58,7 +58,7 @@ describe('a proposed batch of transactions', () => {
     expect(await verify(orderers, ...batch.slice(1))).toHaveLength(2)
   })
 
-  it('is held to the prices that release 0.4 did not have, but a block from that release is stored', async () => {
+  it('is held to the prices of ranges and metadata, but a decided block that exceeds them is stored', async () => {
     await using orderers = await BftOrderers.create()
     const plans = [{ ranges: [summarizedRange(4)] }, { metadata: { key: `raw:${'p'.repeat(400_000)}` } }]
     const batch = await Promise.all(plans.map((cc) => transaction({ cc })))
