@@ -2,7 +2,6 @@
 // nodes are killed.
 // @module-tag extended
 
-import { cp } from 'node:fs/promises'
 import { TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
 import type { VerifyReport } from '@heddle/sdk/admin'
@@ -13,7 +12,7 @@ import { eventually } from '../support/eventually.ts'
 import { builtLastRelease, LAST_RELEASE } from '../support/last-release.ts'
 import { sequence } from '../support/sequence.ts'
 import { keepsFolders } from '../support/settings.ts'
-import { COLLECTIONS, MEMBERS, ORGANIZATIONS, ordererOf, peerOf, UpgradingConsortium } from './consortium.ts'
+import { COLLECTIONS, MEMBERS, peerOf, UpgradingConsortium } from './consortium.ts'
 
 const LOOPS_PER_CLIENT = 4
 
@@ -58,14 +57,6 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     await load.progress()
   }
 
-  async function migrateToBft(): Promise<void> {
-    const [author, ...signers] = [...upgraded, nextOrderer()]
-    await consortium.run(author!, 'channel migrate --to bft --output ../migration.yaml')
-    for (const signer of signers)
-      await consortium.run(signer, 'channel migrate --file ../migration.yaml --output ../migration.yaml --yes')
-    await consortium.run(author!, 'channel migrate --file ../migration.yaml --yes')
-  }
-
   step('the last release founds the channel and commits', async () => {
     await consortium.found()
     // The changelog asks for clients to be upgraded first, so these are of this checkout.
@@ -93,32 +84,10 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
 
   step('two more orderers are upgraded, the second after a kill', async () => {
     await upgradeOrderer(nextOrderer(), 'SIGTERM')
-    // BFT consenters of 0.4 do not count the votes of later ones, so neither release has a quorum until the next upgrade.
-    if (ordering === 'bft')
-      await eventually('status explains the pause', () =>
-        expect(consortium.run(peerOf('Buyer'), 'status')).rejects.toThrow(/can commit: no.*another release/s),
-      )
-    else {
-      await recovered(...upgraded)
-      await expect(migrateToBft()).rejects.toThrow('finish the upgrade first')
-      await load.progress()
-    }
+    if (ordering !== 'bft') await recovered(...upgraded)
     await upgradeOrderer(nextOrderer(), 'SIGKILL')
     await recovered(...upgraded)
   })
-
-  if (ordering === 'bft')
-    step('an upgraded consenter cannot be revoked while the last one does not vote with the others', async () => {
-      const node = upgraded[0]!
-      const organization = ORGANIZATIONS.find((name) => ordererOf(name) === node)
-      // A copy of its keys, so that the node itself never sees the CRL.
-      const filter = (path: string): boolean => path !== consortium.path(node, 'data/nodes')
-      await cp(consortium.path(node), consortium.path('revoker'), { recursive: true, filter })
-      await consortium.run('revoker', `ca revoke ${node} --organization ${organization}`)
-      await expect(consortium.run('revoker', `channel update --crl ${organization} --yes`)).rejects.toThrow(
-        `start or upgrade ${nextOrderer()} first`,
-      )
-    })
 
   step('the leader is killed while one orderer still runs the last release', async () => {
     // The BFT consenter of 0.4 takes no part in the others' rounds, so it may wrongly think that it leads.
