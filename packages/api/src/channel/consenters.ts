@@ -26,8 +26,8 @@ export function bftQuorum(n: number): { readonly faults: number; readonly quorum
 }
 
 /**
- * The version of the votes of `orderingFromQuorum`. Consenters count only votes of their own version, so each node reports its version. A node
- * of release 0.4 omits the field, which decodes as 0.
+ * The version of the votes of `orderingFromQuorum`, which each node reports. Release 0.5 reads it, and counts a BFT consenter that reports
+ * another version, or none, as unable to vote with it.
  */
 export const VOTE_VERSION = 1
 

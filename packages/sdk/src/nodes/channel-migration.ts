@@ -55,7 +55,7 @@ export class ChannelMigration implements MigrationSupport {
     )
   }
 
-  takeoverOf(node: string): TakeoverEndpoint {
+  private takeoverOf(node: string): TakeoverEndpoint {
     const { node: self, channel, environment, takeover } = this.deps
     return (node === self ? takeover() : undefined) ?? remoteTakeover(environment.transport, node, channel)
   }

@@ -55,7 +55,7 @@ it('passes on the details of a node, and tells it the organization that asks', a
     progress: async (reason) => ({ ...PROGRESS, problem: '', details: { ...details, reason } }),
   })
   const progress = await progressAsker(client!, 'main')({ name: 'a' }, new AbortController().signal)
-  expect(progress?.details).toEqual({ ...details, reason: 'bMSP', hasOtherVoteVersion: false, hasExternalLog: false })
+  expect(progress?.details).toEqual({ ...details, reason: 'bMSP', hasExternalLog: false })
 })
 
 it('does not decode a huge answer', async () => {

@@ -133,13 +133,12 @@ function detailsOf({
   round,
   recovery,
   conflict,
-  voteVersion,
+  voteVersion: _,
   ...rest
 }: Infer<typeof Details>): NodeProgress['details'] {
   return {
     ...rest,
     time: safe(time),
-    hasOtherVoteVersion: voteVersion !== VOTE_VERSION,
     scrubbedAt: safe(scrubbedAt),
     timeWindow: safe(timeWindow),
     unreachable: round?.unreachable,

@@ -72,22 +72,6 @@ describe('whether a channel can commit', () => {
     expect(assess({ 'orderer0.a': DOWN, 'orderer0.b': { problem: 'cannot order' } }, BFT).canCommit).toBe(false)
   })
 
-  it.each([
-    { others: 1, down: 0, canCommit: true },
-    { others: 1, down: 1, canCommit: false },
-    { others: 2, down: 0, canCommit: false },
-    { others: 3, down: 0, canCommit: true },
-  ])('needs a BFT quorum of one release, and names those of another: %j', ({ others, down, canCommit }) => {
-    const changes = Object.fromEntries([
-      ...ORDERERS.slice(0, others).map((name) => [name, { hasOtherVoteVersion: true }]),
-      ...ORDERERS.slice(4 - down).map((name) => [name, DOWN]),
-    ])
-    const status = assess({ ...changes, 'peer0.a': { hasOtherVoteVersion: true } }, BFT)
-    expect(status.canCommit).toBe(canCommit)
-    expect(status.findings.find(({ kind }) => kind === 'other_release')?.nodes).toEqual(ORDERERS.slice(0, others))
-    expect(assess(changes).findings.map(({ kind }) => kind)).not.toContain('other_release')
-  })
-
   it('does not count an orderer that the config does not name', () => {
     const status = assess({ ...orderers({ problem: 'cannot order' }), 'orderer1.a': { isConsenter: false, isFollower: false } })
     expect(status.canCommit).toBe(false)

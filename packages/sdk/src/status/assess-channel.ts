@@ -43,7 +43,6 @@ const HARMLESS: ReadonlySet<FindingKind> = new Set([
   'certificate_expired',
   'certificate_not_yet_valid',
   'height_claimed',
-  'other_release',
 ])
 /** The problems that keep a peer from endorsing, but not from committing. */
 const UNFIT_TO_ENDORSE: ReadonlySet<FindingKind> = new Set(['wrong_clock', 'certificate_invalid', 'listed_certificate_invalid'])
@@ -145,16 +144,13 @@ function agreedClockOffset(nodes: readonly ChannelNode[]): number {
 
 /**
  * Whether the observer reaches enough ready consenters. One is enough unless they may lie, because it is ready only while it has a leader
- * or its log. Under BFT, the quorum must have one vote version. A consenter that only the observer cannot reach counts if f + 1 ready ones
- * reach it.
+ * or its log. Under BFT, a consenter that only the observer cannot reach counts if f + 1 ready ones reach it.
  */
 function hasQuorum({ nodes, bft }: ChannelObservation, ready: readonly ChannelNode[]): boolean {
   if (bft === undefined) return ready.length > 0
   const isReached = ({ name }: ChannelNode): boolean =>
     ready.filter(({ unreachable }) => unreachable?.includes(name) === false).length > bft.faults
-  const others = ready.filter(({ hasOtherVoteVersion }) => hasOtherVoteVersion).length
-  const voters = Math.max(others, ready.length - others)
-  return voters + nodes.filter((node) => orders(node) && isSilent(node) && isReached(node)).length >= bft.quorum
+  return ready.length + nodes.filter((node) => orders(node) && isSilent(node) && isReached(node)).length >= bft.quorum
 }
 
 function conditionOf({ isLocal, problem }: ChannelNode, all: readonly FindingKind[]): ForecastPeer['condition'] {
@@ -245,7 +241,6 @@ function faultsOf(node: ChannelNode, observation: ChannelObservation, height: nu
       fault('listed_certificate_invalid', 'listed with a revoked certificate', false),
     expiresAt < now && fault('certificate_expired', 'certificate expired'),
     validFrom > now && fault('certificate_not_yet_valid', 'certificate not yet valid'),
-    observation.bft && orders(node) && node.hasOtherVoteVersion && fault('other_release', 'another release'),
     recovery?.claim &&
       fault('height_claimed', `${recovery.claim.node} claims ${recovery.claim.height} blocks without proof`, true),
   ].filter((each) => typeof each === 'object')

@@ -23,7 +23,7 @@ import { commandStep, describeAdvice, whileStopped } from './remedy-steps.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
 const WRONG_SNAPSHOT = 'a peer that joined by a snapshot of an abandoned chain must join again by another'
-/** For an orderer that does not report where the chains part, such as one of release 0.4. */
+/** For an orderer that does not report where the chains part, because its plugin has halted it without saying so. */
 const ASK_OTHER_CHAIN = `its log names the nodes that have another chain; their status names the first block that differs; ${GUIDE}`
 
 /** The kinds of findings that concern nodes. Those about endorsement come with their own advice. */
@@ -161,8 +161,6 @@ function stepsFor(
       return restartAfter('check its log for refused connections or blocks')
     case 'no_orderer':
       return 'restore its connection to the orderers; its log says whether they refuse it'
-    case 'other_release':
-      return `BFT consenters count only the votes of their own release, so run the same release as ${observer} on all of them`
     case 'height_claimed':
       return "ask that node's operator for its height; if it has these blocks, the orderer must get them before it orders"
     case 'orderers_behind':

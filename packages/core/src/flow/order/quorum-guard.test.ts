@@ -1,10 +1,10 @@
 import { IdentityError } from '@heddle/api/identity'
+import { OrderError } from '@heddle/api/ordering-service'
 import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { checkQuorumRemains, type QuorumGuardDeps } from './quorum-guard.ts'
 
-type State = 'new' | 'old' | 'down'
 const NODES = ['0', '1', '2', '3']
 const QUORUM = 3
 
@@ -18,15 +18,15 @@ function configRevoking(revoked: readonly string[]): ChannelConfig {
 }
 
 /** Returns whether node 0 accepts an update that revokes these consenters. */
-function accepts(states: readonly State[], revoked: readonly string[]): Promise<boolean> {
-  const statusOf = async (state: State | undefined) =>
-    state === 'down' ? Promise.reject(new Error('unreachable')) : { hasOtherVoteVersion: state === 'old' }
+function accepts(down: readonly string[], revoked: readonly string[]): Promise<boolean> {
+  const stream = ({ to }: { to: string }) => {
+    throw down.includes(to) ? new Error('unreachable') : new OrderError('ORDER_BLOCK_NOT_FOUND', 'no such block')
+  }
   const deps: QuorumGuardDeps = {
-    environment: { transport: { self: '0' }, clock: manualClock(0) },
+    environment: { transport: { self: '0', stream }, clock: manualClock(0) },
     members: () => NODES,
     identityOf: () => undefined,
     capabilitiesOf: () => ({ nodes: {} }),
-    migration: { runs: () => true, takeoverOf: (node: string) => ({ status: () => statusOf(states[Number(node)]) }) },
   } as never
   return checkQuorumRemains(deps, configRevoking([]), configRevoking(revoked)).then(
     () => true,
@@ -34,17 +34,10 @@ function accepts(states: readonly State[], revoked: readonly string[]): Promise<
   )
 }
 
-it('never lets a revocation stop a BFT channel during or after an upgrade, and refuses none that is harmless', async () => {
-  const all: State[] = ['new', 'old', 'down']
-  const consortiums = all.flatMap((a) => all.flatMap((b) => all.map((c): State[] => ['new', a, b, c])))
-  const revocations = Array.from({ length: 16 }, (_, bits) => NODES.filter((_, i) => bits & (1 << i)))
-  for (const states of consortiums)
-    for (const revoked of revocations) {
-      const hasQuorum = (without: readonly string[], ...voting: State[]): boolean =>
-        NODES.filter((node, i) => !without.includes(node) && voting.includes(states[i]!)).length >= QUORUM
-      const worksNow = (without: readonly string[]): boolean => hasQuorum(without, 'new') || hasQuorum(without, 'old')
-      const worksLater = (without: readonly string[]): boolean => hasQuorum(without, 'new', 'old')
-      const stops = [worksNow, worksLater].some((works) => works([]) && !works(revoked))
-      if (stops || worksNow(revoked)) expect(await accepts(states, revoked), `${states} without ${revoked}`).toBe(!stops)
-    }
+it('never lets a revocation stop a BFT channel, and refuses none that is harmless', async () => {
+  const subsets = Array.from({ length: 16 }, (_, bits) => NODES.filter((_, i) => bits & (1 << i)))
+  const works = (without: readonly string[]): boolean => NODES.filter((node) => !without.includes(node)).length >= QUORUM
+  for (const down of subsets.filter((each) => !each.includes('0') && works(each)))
+    for (const revoked of subsets)
+      expect(await accepts(down, revoked), `${down} down, ${revoked} revoked`).toBe(works([...down, ...revoked]))
 })

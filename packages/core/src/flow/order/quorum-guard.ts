@@ -19,7 +19,7 @@ export interface QuorumGuardDeps {
   readonly members: () => readonly string[]
   readonly identityOf: (node: string) => Uint8Array | undefined
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
-  readonly migration?: Pick<MigrationSupport, 'runs' | 'takeoverOf'>
+  readonly migration?: Pick<MigrationSupport, 'runs'>
 }
 
 /** The consenters of a configuration. */
@@ -45,28 +45,21 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
   const keeps = (list: 'nodes' | 'signers'): boolean => before[list].every((node) => after[list].includes(node))
   if (after.quorum <= before.quorum && keeps('nodes') && keeps('signers')) return
-  const [sameRelease, otherRelease] = await respondingAmong(deps, current, [...new Set([...before.nodes, ...after.nodes])])
-  const responding = [...sameRelease, ...otherRelease]
-  const active = (nodes: readonly string[], group = responding): string[] => nodes.filter((node) => group.includes(node))
+  const responding = await respondingAmong(deps, current.channel, [...new Set([...before.nodes, ...after.nodes])])
+  const active = (nodes: readonly string[]): string[] => nodes.filter((node) => responding.includes(node))
   if (active(after.nodes).length > 0 && active(after.signers).length === 0 && !keeps('signers')) {
     const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${active(after.nodes).join(', ')}; correct the policy, or force the update`
     throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOCKS_OUT' })
   }
-  // The channel needs a quorum after an upgrade, when all consenters vote together, and during it, when each release votes apart.
-  for (const { groups, action } of [
-    { groups: [responding], action: 'start' },
-    { groups: [sameRelease, otherRelease], action: 'start or upgrade' },
-  ]) {
-    const shortfall = ({ nodes, quorum }: Voters) => quorum - Math.max(...groups.map((group) => active(nodes, group).length))
-    // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
-    if (shortfall(after) <= Math.max(0, shortfall(before))) continue
-    const silent = after.nodes.filter((node) => !groups[0]!.includes(node))
-    const remedy = silent.length === 0 ? 'add other consenters' : `${action} ${silent.join(', ')}`
-    const message =
-      `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
-      `${after.quorum - shortfall(after)} would be active, too few to order anything; ${remedy} first, or force the update`
-    throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
-  }
+  const shortfall = ({ nodes, quorum }: Voters): number => quorum - active(nodes).length
+  // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
+  if (shortfall(after) <= Math.max(0, shortfall(before))) return
+  const silent = after.nodes.filter((node) => !responding.includes(node))
+  const remedy = silent.length === 0 ? 'add other consenters' : `start ${silent.join(', ')}`
+  const message =
+    `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
+    `${active(after.nodes).length} would be active, too few to order anything; ${remedy} first, or force the update`
+  throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
 }
 
 function votersOf(
@@ -95,23 +88,20 @@ function votersOf(
   return { count, nodes, signers: nodes.filter((node) => canSignBlocks(config, [identityOf(node)!])), quorum }
 }
 
-/** Returns the nodes that respond: first those that count this node's votes, and then the BFT consenters of another release, which do not. */
-async function respondingAmong(deps: QuorumGuardDeps, { channel, ordering }: ChannelConfig, nodes: string[]) {
+async function respondingAmong(deps: QuorumGuardDeps, channel: string, nodes: readonly string[]): Promise<string[]> {
   const { transport, clock } = deps.environment
+  // A block that cannot exist gets the shortest answer.
   const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
-  const releaseOf = async (node: string, signal: AbortSignal): Promise<'same' | 'other' | undefined> => {
-    if (node === transport.self) return 'same'
-    const takeover = ordering.quorum > 0 ? deps.migration?.takeoverOf?.(node) : undefined
+  const responds = async (node: string, signal: AbortSignal): Promise<boolean> => {
+    if (node === transport.self) return true
     try {
-      if (takeover !== undefined) return (await takeover.status(signal)).hasOtherVoteVersion ? 'other' : 'same'
-      // A block that cannot exist gets the shortest answer.
       await fetchBlocks(transport, node, beyond, signal).next()
+      return false
     } catch (error) {
-      if (error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND') return 'same'
+      return error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND'
     }
-    return undefined
   }
-  const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => releaseOf(node, signal)))
-  const releases = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })
-  return [nodes.filter((_, i) => releases[i] === 'same'), nodes.filter((_, i) => releases[i] === 'other')] as const
+  const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => responds(node, signal)))
+  const answers = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })
+  return nodes.filter((_, i) => answers[i])
 }

@@ -110,8 +110,13 @@ export function remoteTakeover(transport: Transport, to: string, channel: string
   const route = { to, service: SERVICE, channel }
   return {
     async status(signal) {
-      const { height, epoch, voteVersion, ...rest } = Response.decode(await transport.request(route, Request.encode({}), signal))
-      return { height: Number(height), epoch: Number(epoch), hasOtherVoteVersion: voteVersion !== VOTE_VERSION, ...rest }
+      const {
+        height,
+        epoch,
+        voteVersion: _,
+        ...rest
+      } = Response.decode(await transport.request(route, Request.encode({}), signal))
+      return { height: Number(height), epoch: Number(epoch), ...rest }
     },
     async check(next, preflight, signal) {
       await transport.request(route, Request.encode({ next, preflight }), signal)

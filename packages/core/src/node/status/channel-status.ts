@@ -31,14 +31,12 @@ export interface NodeDetails {
   readonly scrubFindings?: string | undefined
   /** The recovery that an orderer has not completed. */
   readonly recovery?: RecoveryStatus | undefined
-  /** Where the chain of a halted orderer parts from that of other nodes. Nodes of 0.4 do not say. */
+  /** Where the chain of a halted orderer parts from that of other nodes. */
   readonly conflict?: ChainConflict | undefined
   /** Whether an orderer knows that it has lost blocks or votes. */
   readonly hasLostState?: boolean | undefined
   /** Whether an orderer builds its blocks from a log in another system, such as Kafka. */
   readonly hasExternalLog?: boolean | undefined
-  /** Whether it runs a release whose BFT consenters do not count the votes of the observer's release. */
-  readonly hasOtherVoteVersion?: boolean | undefined
   /** The channel capability of the signature format that its identity plugin provides. */
   readonly pluginCapability?: string | undefined
   /** Whether its settings say that the channel also has nodes of Fabric. */
@@ -174,7 +172,6 @@ export type FindingKind =
   | 'no_orderer'
   | 'recovering'
   | 'height_claimed'
-  | 'other_release'
   | 'orderers_behind'
   | 'state_lost'
   | 'cannot_endorse'

@@ -109,7 +109,6 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
     conflict: conflict && { block: conflict.block, nodes: list(conflict.nodes, holderOf) },
     hasLostState,
     hasExternalLog,
-    hasOtherVoteVersion: details.hasOtherVoteVersion,
     isSharedWithFabric: details.isSharedWithFabric,
     requireTwoPrivateCopies: details.requireTwoPrivateCopies,
     pluginCapability: details.pluginCapability && isPlainWord(details.pluginCapability) ? details.pluginCapability : undefined,

@@ -7,7 +7,6 @@ import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../../channel/config/load-config.ts'
 import { tipOf } from '../block-assembly.ts'
-import type { TakeoverEndpoint } from './takeover-check.ts'
 
 /**
  * A run of blocks that one consensus type orders. It is identified by the block that precedes them: the genesis block, or the config
@@ -44,8 +43,6 @@ export interface MigrationSupport {
   isOrderer(node: string, consensusType: string): boolean
   /** Whether the network has other plugins too, and this orderer runs none of them. */
   isNewcomer(consensusType: string): boolean
-  /** Returns the endpoint at which an orderer reports its chain and its release. */
-  takeoverOf?(node: string): TakeoverEndpoint
   /**
    * Checks that the orderers of the plugin that `next` names can take over.
    *

@@ -16,8 +16,6 @@ export interface OrdererChainStatus {
   readonly isJustHandedOver: boolean
   /** Why it is still recovering, or empty. After a handover it would need witnesses of the next plugin, which may not start without it. */
   readonly recovering: string
-  /** Whether it runs a release whose BFT consenters do not count the votes of this one. */
-  readonly hasOtherVoteVersion?: boolean
 }
 
 /** What a migration asks of one orderer about one channel. */
@@ -50,16 +48,9 @@ export async function checkTakeover(
       'ORDER_CONFIG_REFUSED',
       `no orderer of channel ${channel} is configured to run ${ordering.consensusType}`,
     )
-  const checkOne = async (endpoint: TakeoverEndpoint, signal: AbortSignal): Promise<void> => {
-    if (ordering.quorum > 0 && (await endpoint.status(signal)).hasOtherVoteVersion)
-      throw new Error(
-        "it runs another release, and BFT consenters count only their own release's votes; finish the upgrade first",
-      )
-    await endpoint.check(configBytes, preflight, signal)
-  }
   for (const [node, endpoint] of orderers) {
     const check = (signal: AbortSignal): Promise<void> =>
-      checkOne(endpoint, signal).catch((cause: unknown) => {
+      endpoint.check(configBytes, preflight, signal).catch((cause: unknown) => {
         const reason = signal.aborted ? `it was not ready within ${timeoutMs} ms (${messageOf(cause)})` : messageOf(cause)
         const text = `${node} cannot take over channel ${channel} with ${ordering.consensusType}: ${reason}`
         throw new OrderError('ORDER_CONFIG_REFUSED', text, { node }, { cause })
