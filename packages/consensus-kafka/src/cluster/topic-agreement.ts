@@ -21,8 +21,8 @@ interface Topic {
 
 /** An orderer's report to the others. It has no topic while the orderer is still looking the topic up. */
 interface TopicReport extends Partial<Topic> {
-  /** The position of the last record that the orderer read, in hex. Older releases omit it. */
-  readonly last?: string
+  /** The position of the last record that the orderer read, in hex. It is empty before the first. */
+  readonly last: string
 }
 
 /** The position that another node has reached: the last record an orderer read, or the one at which a peer's last block ends. */
@@ -75,8 +75,7 @@ export class TopicAgreement {
     const found: RemotePosition[] = []
     for (let pending = others; ; ) {
       const reports = await this.query(signal, pending)
-      for (const { orderer, last = '' } of reports)
-        if (last !== '') found.push({ node: orderer, position: Buffer.from(last, 'hex') })
+      for (const { orderer, last } of reports) if (last !== '') found.push({ node: orderer, position: Buffer.from(last, 'hex') })
       pending = pending.filter((name) => !reports.some(({ orderer }) => orderer === name))
       if (pending.length === 0 || signal.aborted || clock.monotonic() - since >= timeoutMs) return found
       await sleep(clock, QUERY_RETRY_DELAY_MS, signal)
@@ -127,7 +126,7 @@ export class TopicAgreement {
           )
           const { id, name, last } = JSON.parse(Buffer.from(response).toString()) as TopicReport
           const isTopic = typeof id === 'string' && typeof name === 'string'
-          return [{ orderer, ...(isTopic ? { id, name } : {}), ...(typeof last === 'string' ? { last } : {}) }]
+          return [{ orderer, ...(isTopic ? { id, name } : {}), last: typeof last === 'string' ? last : '' }]
         } catch {
           // The orderer is down or has not started. It runs this check itself when it starts.
           return []
