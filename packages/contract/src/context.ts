@@ -86,7 +86,7 @@ const isError = (error: unknown, name: string): boolean => error instanceof Cont
 
 export function createContext(model: Model, transaction: Transaction, transient: object): object {
   const { tables, counters = [], events, errors, uses } = model
-  // A contract without indexes reads no catalog, so its endorsements equal those of release 0.4 during a rolling upgrade.
+  // A contract without indexes reads no catalog, so its endorsements equal those of a package built with release 0.4, which other peers may still run.
   const hasCatalog = Object.values(tables ?? {}).some(({ indexes, upgrades }) => indexes !== undefined || upgrades !== undefined)
   const context = {
     [TRANSACTION]: transaction,

@@ -20,7 +20,7 @@ export interface ProbeResponse {
 
 /** A message between the orderers of a protocol that uses the host's formats. */
 export type ProtocolMessage =
-  /** See `Abridger`. Release 0.4 ignores an abridged message, as if it were lost. */
+  /** See `Abridger`. */
   | { readonly kind: 'protocol' | 'abridged'; readonly data: unknown }
   | { readonly kind: 'position-request' }
   | { readonly kind: 'position'; readonly position: BatchPosition }

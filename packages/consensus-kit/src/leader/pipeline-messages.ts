@@ -1,4 +1,4 @@
-// The messages that the hosts of two orderers exchange. Orderers of release 0.4 read them too, so their encoding must not change.
+// The messages that the hosts of two orderers exchange. Orderers of the previous release read them too, so their encoding must not change.
 
 import { type ByteReader, type ByteWriter, MalformedError } from '@heddle/api/utilities'
 

@@ -82,7 +82,7 @@ it('a signature covers the height and every field of the statement', () => {
   )
 })
 
-it('seals and heartbeats have the bytes of release 0.4, which therefore follows the blocks of an upgraded quorum', () => {
+it('seals and heartbeats keep their bytes, which consenters of the previous release read during an upgrade', () => {
   const [value, signature] = [quorumWire.toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: true }), Uint8Array.of(1, 2)]
   const base64 = (message: QuorumMessage) =>
     Buffer.from(quorumWire.encode(new Uint8Array(32).fill(5), 6, message)).toString('base64')

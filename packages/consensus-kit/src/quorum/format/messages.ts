@@ -91,7 +91,7 @@ export interface MessageScope {
 export const UNSIGNED: Uint8Array = new Uint8Array(0)
 
 const VERSION = 1
-/** Release 0.4 understands seals and heartbeats, so during an upgrade each side follows the blocks that the other decides. See VOTE_VERSION. */
+/** Consenters of the previous release read these codes during an upgrade, so a code never changes its meaning. */
 const CODES = {
   seal: 3,
   heartbeat: 6,

@@ -82,7 +82,7 @@ export class LifecycleChaincode implements SystemChaincode {
       ['QueryApprovedChaincodeDefinitions', (_args, invocation) => this.allApproved(invocation)],
       ['QueryChaincodeDefinition', (args, invocation) => this.defined(args, invocation)],
       ['QueryChaincodeDefinitions', (_args, invocation) => this.allDefined(invocation)],
-      // Fabric and release 0.4 lack this function.
+      // Fabric lacks this function.
       [
         'DescribeContract',
         async (args, invocation) => Buffer.from(await describe(QueryInstalledChaincodeArgs.decode(args).packageId, invocation)),

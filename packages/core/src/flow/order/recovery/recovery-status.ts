@@ -2,7 +2,7 @@ import { OrderError } from '@heddle/api/ordering-service'
 import type { ChainSurvey } from './chain-survey.ts'
 import type { Evidence, Need, Verdict } from './recovery-rule.ts'
 
-/** Why an orderer does not trust its own chain yet, and the verdict of the recovery rule. Nodes of 0.4 report the same fields. */
+/** Why an orderer does not trust its own chain yet, and the verdict of the recovery rule. */
 export interface RecoveryStatus {
   /** `requested`: an operator has run `heddle channel recover`. Otherwise the orderer was `restored`, runs from a `copied` folder, or has started with an `empty` ledger. */
   readonly cause: 'requested' | 'restored' | 'copied' | 'empty'
