@@ -51,28 +51,13 @@ export const CATCH_UP_BYTES_PER_MS = 1000
 /** Catch-up stops fetching while more blocks than this are not yet durable. */
 export const CATCH_UP_MAX_PENDING_BLOCKS = 64
 
-/** How often a recovering orderer asks the nodes that have not responded, and how often it logs their names. */
-export const RECOVERY_RETRY_INTERVAL_MS = 250
-export const RECOVERY_FIRST_WARNING_MS = 3_000
-export const RECOVERY_WARNING_INTERVAL_MS = 30_000
 /** The time allowed for a node to show how its chain relates to this one. */
 export const RECOVERY_PROBE_TIMEOUT_MS = 5_000
-/**
- * How long after its founding a channel begins without a statement from the operator, if all its nodes are empty. A container's new volume
- * has no other way to learn that the channel is new. Later, it is likelier that these nodes have lost their data together.
- */
-export const NEW_CHANNEL_MAX_AGE_MS = 24 * 3_600_000
-/** How often a node may prove a block and then have none to deliver before the others are asked for that block. */
-export const RECOVERY_MAX_EMPTY_PULLS = 3
 
 export const ONBOARDING_INITIAL_BACKOFF_MS = 200
 export const ONBOARDING_MAX_BACKOFF_MS = 30_000
 /** The time allowed for fetching a single block from an orderer. */
 export const ONBOARDING_BLOCK_TIMEOUT_MS = 10_000
-
-/** When a plugin compares chains: how long a node may be silent, and the time for all its answers, which may include a whole block. */
-export const COMPARE_CHAINS_SILENCE_MS = 2_000
-export const COMPARE_CHAINS_TIMEOUT_MS = 12_000
 
 /** Reading of an ordered log pauses while more blocks than this are not yet durable. */
 export const LOG_MAX_PENDING_BLOCKS = 16
@@ -92,14 +77,3 @@ export const LOG_APPEND_WARN_AFTER_MS = 5_000
 
 /** Fabric's usual batch size and twice its preferred bytes. A larger append would only delay its first record. */
 export const DEFAULT_APPEND_LIMITS = { records: 500, bytes: 4 * 1024 * 1024, retryFor: 30_000, parallel: 1 }
-
-/** How often an orderer that does not run a channel's plugin asks the others for new blocks. */
-export const FOLLOW_INTERVAL_MS = 100
-/** How often an orderer that is in maintenance mode or cannot order checks whether it has missed a handover. */
-export const EPOCH_WATCH_INTERVAL_MS = 1_000
-export const CHAIN_POSITION_TIMEOUT_MS = 1_000
-export const TAKEOVER_MAX_BACKOFF_MS = 5_000
-/** How long a newcomer waits for another orderer to confirm its epoch. All others may have been retired. */
-export const EPOCH_CONFIRMATION_TIMEOUT_MS = 5_000
-/** The time allowed for each orderer of the next plugin to confirm that it can take over. */
-export const TAKEOVER_CHECK_TIMEOUT_MS = 10_000

@@ -1,16 +1,38 @@
 // The pipeline of an orderer: filter envelopes, order them, store the blocks, deliver them.
 
-import { ChainSupport, ChainSupportToken, OrderingOptionsToken } from '../flow/order/chain-support.ts'
-import { ConsensusSwitch } from '../flow/order/migration/consensus-switch.ts'
+import { DEFAULT_IN_FLIGHT_CAPACITY } from '@heddle/api/internal/ordering/limits'
+import { scaledToMemory } from '@heddle/api/utilities'
+import { BeforeGenesisToken, ChainGuardToken } from '../extension-points/chain-guard.ts'
+import { ConfigReviewToken, NO_CONFIG_REVIEW } from '../extension-points/config-review.ts'
+import { MigrationSupportToken } from '../extension-points/migration-support.ts'
+import { BroadcastService, BroadcastServiceToken } from '../flow/order/broadcast-service.ts'
+import { CatchUp, CatchUpToken } from '../flow/order/catch-up.ts'
+import { ConfigProcessor, ConfigProcessorToken } from '../flow/order/config-processor.ts'
+import { InFlightEnvelopes, InFlightEnvelopesToken } from '../flow/order/in-flight-envelopes.ts'
+import { IngressFilters, IngressFiltersToken } from '../flow/order/ingress-filters.ts'
+import { OrderedChain, OrderedChainToken } from '../flow/order/ordered-chain.ts'
+import { OrdererSetToken, OrderingOptionsToken, ordererSet } from '../flow/order/orderer-set.ts'
 import { OrderingHost, OrderingHostToken } from '../flow/order/ordering-host.ts'
+import { OrderingMetrics, OrderingMetricsToken } from '../flow/order/ordering-metrics.ts'
+import { orderingLoad, PluginHost } from '../flow/order/plugin-host.ts'
+import { checkQuorumRemains } from '../flow/order/quorum-guard.ts'
 import { openChain } from '../node/open-chain.ts'
 import { OrdererNode, OrdererNodeToken } from '../node/orderer/orderer-node.ts'
 import { Context } from './context.ts'
-import { CHANNEL_STORAGE, NODE_PROVIDERS } from './node.ts'
-import { type Provider, useClass, useFactory } from './provider.ts'
+import { CHANNEL_PROVIDERS, NODE_PROVIDERS } from './node.ts'
+import { later, type Provider, useClass, useFactory, useRequired, useValue } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
-const { NodeName, ChannelName, Environment, IdentityProvider, Signer, BlockStore, Consenter, ChannelHost } = Tokens
+// The tokens have the names under which the factories take them.
+const { NodeName: node, ChannelName: channel, Environment: environment, IdentityProvider: provider, Signer: signer } = Tokens
+const { BlockStore: store, Consenter: consenter } = Tokens
+const options = OrderingOptionsToken
+const chain = OrderedChainToken
+const nodes = OrdererSetToken
+const filters = IngressFiltersToken
+const configs = ConfigProcessorToken
+const inFlight = InFlightEnvelopesToken
+const catchUp = CatchUpToken
 
 /** The node scope of an orderer. The caller provides the `Consenter`. */
 export const ORDERER_PROVIDERS: readonly Provider[] = [
@@ -19,30 +41,110 @@ export const ORDERER_PROVIDERS: readonly Provider[] = [
   useClass(OrdererNodeToken, OrdererNode),
 ]
 
-/** The channel scope of an orderer. */
+/** The pipeline of an orderer's channel. The caller provides the `OrderingOptions`, and the extension points that have no default. */
 export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
-  ...CHANNEL_STORAGE,
+  ...CHANNEL_PROVIDERS,
+  useValue(ConfigReviewToken, NO_CONFIG_REVIEW),
 
-  // The chain with its ingress filters, and the part of it that consensus may use
+  // Store the blocks
+  useRequired(BeforeGenesisToken),
   useFactory(
-    ChainSupportToken,
-    [ChannelName, NodeName, Context.Genesis, BlockStore, Consenter, IdentityProvider, Signer, Environment, OrderingOptionsToken],
+    chain,
     {
-      async create(channel, node, genesis, store, consenter, provider, signer, environment, options) {
-        const recovery = options.recovery ?? (await options.openRecovery?.(store.height))
-        const doubt = await options.doubts?.read()
-        await openChain(store, genesis, node, channel)
-        return ChainSupport.open({ ...options, recovery, doubt, channel, store, consenter, provider, signer, environment })
-      },
+      channel,
+      node,
+      genesis: Context.Genesis,
+      store,
+      provider,
+      signer,
+      environment,
+      guarded: BeforeGenesisToken,
+      host: later(OrderingHostToken),
+    },
+    async ({ channel, node, genesis, store, provider, signer, environment, host }) => {
+      await openChain(store, genesis, node, channel)
+      return OrderedChain.open(
+        { channel, store, provider, signer, random: environment.random },
+        {
+          durable: (blocks) => host()?.events.durable(blocks),
+          configured: (next) => host()?.events.configured(next),
+          halted: (error) => host()?.events.halted(error),
+        },
+      )
     },
   ),
-  useFactory(ChannelHost, [ChainSupportToken], { create: (support) => support.channelHost }),
+  useFactory(nodes, { chain, options, signer, environment }, ordererSet),
+  useFactory(
+    catchUp,
+    { channel, chain, nodes, options, provider, environment, service: later(Tokens.OrderingService) },
+    ({ nodes, options, service, ...deps }) =>
+      new CatchUp({ ...options, ...nodes, ...deps, adopted: (...adopted) => service()?.adopted(...adopted) }),
+  ),
+  useRequired(ChainGuardToken),
 
-  // Consensus: the plugin that the channel's configuration names, replaced at each handover
-  useFactory(Tokens.OrderingService, [Consenter, ChannelHost, ChainSupportToken, OrderingOptionsToken], {
-    create: (consenter, host, support, { migration }) => new ConsensusSwitch(consenter, host, support, migration),
-  }),
+  // Filter envelopes
+  useRequired(MigrationSupportToken),
+  useFactory(
+    filters,
+    { channel, provider, environment },
+    ({ channel, provider, environment }) => new IngressFilters(channel, provider, environment.clock),
+  ),
+  useFactory(
+    configs,
+    {
+      channel,
+      chain,
+      nodes,
+      options,
+      filters,
+      consenter,
+      provider,
+      signer,
+      environment,
+      migration: MigrationSupportToken,
+      review: ConfigReviewToken,
+    },
+    ({ chain, nodes, options, ...deps }) =>
+      new ConfigProcessor({
+        ...deps.environment,
+        ...deps,
+        config: () => chain.config,
+        checkQuorum: (current, next) => checkQuorumRemains({ ...options, ...nodes, ...deps }, current, next),
+      }),
+  ),
+  useFactory(
+    inFlight,
+    { options, environment },
+    ({ options, environment }) =>
+      new InFlightEnvelopes(options.capacity ?? scaledToMemory(DEFAULT_IN_FLIGHT_CAPACITY), environment.clock),
+  ),
 
-  // Broadcast and deliver. It starts and stops the ordering service.
+  // Order: what the plugin may see and do, and the plugin
+  useFactory(
+    Tokens.ChannelHost,
+    {
+      channel,
+      environment,
+      chain,
+      nodes,
+      filters,
+      configs,
+      inFlight,
+      catchUp,
+      recovery: ChainGuardToken,
+      broadcasts: later(BroadcastServiceToken),
+    },
+    ({ nodes, broadcasts, ...deps }) => new PluginHost({ ...nodes, ...deps, load: orderingLoad(deps, broadcasts) }),
+  ),
+  useRequired(Tokens.OrderingService),
+
+  // Broadcast and deliver
+  useFactory(
+    OrderingMetricsToken,
+    { environment, channel, chain },
+    ({ environment, channel, chain }) => new OrderingMetrics(environment, channel, chain.tail.height),
+  ),
+  useClass(BroadcastServiceToken, BroadcastService),
+  // Starts and stops the ordering service.
   useClass(OrderingHostToken, OrderingHost),
 ]

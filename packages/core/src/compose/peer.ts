@@ -5,36 +5,43 @@ import { RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import { StateSupportToken } from '@heddle/api/internal/ports/state-support'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
+import { CommitGuardToken, NO_COMMIT_GUARD } from '../extension-points/commit-guard.ts'
+import { ConflictAvoidanceToken, NO_CONFLICT_AVOIDANCE } from '../extension-points/conflict-avoidance.ts'
+import { InteropRulesToken } from '../extension-points/interop-rules.ts'
+import { LedgerBasesToken, NO_LEDGER_BASES } from '../extension-points/ledger-base.ts'
+import { NO_PROBLEM_REPORT, ProblemReportToken } from '../extension-points/problem-report.ts'
+import { StoreGuardToken } from '../extension-points/store-guard.ts'
 import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
-import { Endorser, EndorserOptionsToken } from '../flow/endorse/endorser.ts'
+import { Endorser } from '../flow/endorse/endorser.ts'
+import { EndorserOptionsToken } from '../flow/endorse/options.ts'
 import { PackageStore } from '../flow/lifecycle/packages/package-store.ts'
 import { PrivateDataExchangeToken } from '../flow/private-data/exchange.ts'
 import { BlockValidator } from '../flow/validate/block-validator.ts'
 import { OwnSignatures, OwnSignaturesToken } from '../flow/validate/own-signatures.ts'
+import { BlockSteps, BlockStepsToken } from '../node/peer/block-steps.ts'
 import { ChaincodeLoader } from '../node/peer/chaincode/chaincode-loader.ts'
 import { ChaincodePreloader } from '../node/peer/chaincode/chaincode-preloader.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
 import { ChaincodePluginsToken } from '../node/peer/chaincode/chaincode-runtimes.ts'
 import { ChannelIndexes, ChannelIndexesToken } from '../node/peer/chaincode/channel-indexes.ts'
-import { type CommitSettings, Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
-import { AttemptTurnsToken } from '../node/peer/deaths/block-attempts.ts'
-import { DeathWatch, DeathWatchToken } from '../node/peer/deaths/death-watch.ts'
+import type { CommitSettings } from '../node/peer/commit-options.ts'
+import { CommitterOptionsToken } from '../node/peer/commit-options.ts'
+import { Committer } from '../node/peer/committer.ts'
 import { DisseminationHost, DisseminationHostToken } from '../node/peer/dissemination-host.ts'
 import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-options.ts'
 import { GatewayService } from '../node/peer/gateway/gateway-service.ts'
-import { KeyHolds, KeyHoldsToken } from '../node/peer/holds/key-holds.ts'
 import { LedgerReader } from '../node/peer/ledger-reader.ts'
-import { committerOptions, discardState, LedgerOriginToken, openLedger } from '../node/peer/open-ledger.ts'
+import { committerOptions, LedgerOriginToken, openLedger } from '../node/peer/open-ledger.ts'
 import { PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import { EndorserChannelsToken, PeerNode, PeerNodeToken } from '../node/peer/peer-node.ts'
-import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
+import type { PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
+import { PeerExchange } from '../node/peer/private-data/peer-exchange.ts'
 import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
 import { TrustedMsps, TrustedMspsToken } from '../node/peer/private-data/trusted-msps.ts'
-import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
 import { Context } from './context.ts'
-import { CHANNEL_STORAGE, NODE_PROVIDERS, ScrubRecordToken } from './node.ts'
+import { CHANNEL_PROVIDERS, NODE_PROVIDERS } from './node.ts'
 import { pluginStep } from './plugins/plugin-step.ts'
-import { close, type Provider, stop, useClass, useFactory } from './provider.ts'
+import { close, later, type Provider, stop, useClass, useFactory, useValue } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
 export const ChaincodeLoaderToken = coreToken<ChaincodeLoader>('ChaincodeLoader')
@@ -43,77 +50,77 @@ export const CommitSettingsToken = coreToken<CommitSettings>('CommitSettings')
 export const PrivateDataOptionsToken = coreToken<PrivateDataOptions>('PrivateDataOptions')
 const PeerExchangeToken = coreToken<PeerExchange>('PeerExchange')
 
-const { NodeName, ChannelName, Disk, Environment, Signer, BlockStore, StateDB, HistoryStore } = Tokens
-const { Config, Plugins, PluginContext } = Context
+// The tokens have the names under which the factories take them.
+const { NodeName: node, ChannelName: channel, Environment: environment, Signer: signer, IdentityProvider: provider } = Tokens
+const { BlockStore: blocks, ChaincodeRuntime: runtime } = Tokens
+const { Config: config, Plugins: plugins, PluginContext: context } = Context
+const registry = ChaincodeRegistryToken
+const channels = EndorserChannelsToken
+const ledger = PeerLedgerToken
+const origin = LedgerOriginToken
 
 /** The node scope of a peer. The caller provides the `ChaincodePlugins`, the `StateSupport` and `ExplainTransaction`. */
 export const PEER_PROVIDERS: readonly Provider[] = [
   ...NODE_PROVIDERS,
 
-  // Early, so that it stops after everything that commits.
-  useFactory(DeathWatchToken, [NodeName, Environment, RetrierToken, AttemptTurnsToken, Config], {
-    create: (node, environment, retrier, turns, { folder, limits }) =>
-      DeathWatch.start({
-        node,
-        environment,
-        retrier,
-        turns,
-        isPersistent: folder !== undefined,
-        // One more block is being received while the queue is full.
-        pipelineBlocks: limits.pendingBlocks + 1,
-      }),
-    stop,
-  }),
-
   // Chaincode
-  useFactory(Tokens.ChaincodeRuntime, [Plugins, PluginContext], {
-    create: (plugins, context) => plugins.chaincodeRuntime.create(context),
-    start: (runtime, plugins, context) => pluginStep(plugins.chaincodeRuntime, context, () => runtime.start()),
-    stop,
-  }),
-  useFactory(ChaincodeRegistryToken, [Disk, Tokens.ChaincodeRuntime], {
-    create: (disk) => new ChaincodeRegistry(new PackageStore(disk)),
-    stop: close,
-  }),
-  useFactory(ChaincodePreloaderToken, [Signer, EndorserChannelsToken, Environment], {
-    create: ({ mspId }, channels, { logger }) =>
-      new ChaincodePreloader(mspId, channels, logger.child({ subsystem: 'chaincode' })),
-  }),
+  useFactory(
+    runtime,
+    { plugins, context },
+    {
+      create: ({ plugins, context }) => plugins.chaincodeRuntime.create(context),
+      start: (runtime, { plugins, context }) => pluginStep(plugins.chaincodeRuntime, context, () => runtime.start()),
+      stop,
+    },
+  ),
+  useFactory(
+    registry,
+    { disk: Tokens.Disk, runtime },
+    {
+      create: ({ disk }) => new ChaincodeRegistry(new PackageStore(disk)),
+      stop: close,
+    },
+  ),
+  useFactory(
+    ChaincodePreloaderToken,
+    { signer, channels, environment },
+    ({ signer, channels, environment }) =>
+      new ChaincodePreloader(signer.mspId, channels, environment.logger.child({ subsystem: 'chaincode' })),
+  ),
   useFactory(
     ChaincodeLoaderToken,
-    [Tokens.ChaincodeRuntime, ChaincodeRegistryToken, ChaincodePreloaderToken, ChaincodePluginsToken, PluginContext],
+    { runtime, registry, preloader: ChaincodePreloaderToken, plugins: ChaincodePluginsToken, context },
     {
-      create: (runtime, registry, preloader, plugins, context) =>
-        new ChaincodeLoader({ ...context, runtime, registry, preloader, plugins }),
+      create: ({ context, ...deps }) => new ChaincodeLoader({ ...context, ...deps }),
       start: (loader) => loader.start(),
       stop,
     },
   ),
 
   // Endorse
-  useFactory(EndorserChannelsToken, [], { create: () => new Map() }),
-  useFactory(OwnSignaturesToken, [], { create: () => new OwnSignatures() }),
+  useFactory(channels, {}, () => new Map()),
+  useFactory(OwnSignaturesToken, {}, () => new OwnSignatures()),
   useFactory(
     EndorserOptionsToken,
-    [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PeerAdministrationToken, Environment],
-    {
-      create: endorserOptions,
-    },
+    { config, signer, channels, registry, administration: PeerAdministrationToken, environment },
+    endorserOptions,
   ),
   useClass(Tokens.Endorser, Endorser),
 
   // Receive blocks, and store their state
-  useFactory(Tokens.Dissemination, [Plugins, PluginContext], {
-    create: (plugins, context) => plugins.dissemination.create(context),
-  }),
-  useFactory(Tokens.StateDBProvider, [Plugins, PluginContext, Config, RetrierToken, StateSupportToken], {
-    async create(plugins, context, { limits }, retrier, support) {
-      const plugin = plugins.stateDbOf(context.node)
-      const provider = await plugin.create(context)
-      return plugin.capabilities.remote ? support.withCache(provider, limits.stateCacheBytes, retrier) : provider
+  useFactory(Tokens.Dissemination, { plugins, context }, ({ plugins, context }) => plugins.dissemination.create(context)),
+  useFactory(
+    Tokens.StateDBProvider,
+    { plugins, context, config, retrier: RetrierToken, support: StateSupportToken },
+    {
+      async create({ plugins, context, config, retrier, support }) {
+        const plugin = plugins.stateDbOf(context.node)
+        const stores = await plugin.create(context)
+        return plugin.capabilities.remote ? support.withCache(stores, config.limits.stateCacheBytes, retrier) : stores
+      },
+      stop: close,
     },
-    stop: close,
-  }),
+  ),
 
   // Starts and stops the endorser, the dissemination and the channels, which must stop before any store closes.
   useClass(PeerNodeToken, PeerNode),
@@ -122,23 +129,31 @@ export const PEER_PROVIDERS: readonly Provider[] = [
 /** The gateway scope: it collects endorsements for clients and submits their transactions. It outlives the restart of a peer. */
 export const GATEWAY_PROVIDERS: readonly Provider[] = [useClass(Tokens.GatewayService, GatewayService)]
 
-/** The channel scope of a peer. The caller provides the `HistoryStore` and the `PrivateDataStore`. */
+/** The pipeline of a peer's channel. The caller provides the `HistoryStore` and the `PrivateDataStore`. */
 export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
-  // Stores
-  ...CHANNEL_STORAGE,
-  useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext, ScrubRecordToken, BlockStore], {
-    async create(stores, channel, plugins, context, record) {
-      await record.discardIfDamaged('state', () => discardState(stores, channel), context.environment.logger.child({ channel }))
-      return pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel))
+  ...CHANNEL_PROVIDERS,
+  useValue(LedgerBasesToken, NO_LEDGER_BASES),
+  useValue(CommitGuardToken, NO_COMMIT_GUARD),
+  useValue(ProblemReportToken, NO_PROBLEM_REPORT),
+
+  // Store the state
+  useFactory(
+    Tokens.StateDB,
+    { stores: Tokens.StateDBProvider, channel, plugins, context, guard: StoreGuardToken, blocks },
+    {
+      async create({ stores, channel, plugins, context, guard }) {
+        await guard.beforeOpen('state')
+        return pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel))
+      },
+      start: (db, { plugins, context, guard, blocks }) =>
+        pluginStep(plugins.stateDbOf(context.node), context, async () => {
+          // A store in plain JavaScript may have nothing to open.
+          await db.open?.()
+          if (blocks.height > 0 && (await db.savePoint()) === undefined) await guard.beforeRebuild()
+        }),
+      stop: close,
     },
-    start: (db, _stores, _channel, plugins, context, record, blocks) =>
-      pluginStep(plugins.stateDbOf(context.node), context, async () => {
-        // A store in plain JavaScript may have nothing to open.
-        await db.open?.()
-        if (blocks.height > 0 && (await db.savePoint()) === undefined) await record.noteNewState()
-      }),
-    stop: close,
-  }),
+  ),
 
   // Receive
   useClass(DisseminationHostToken, DisseminationHost),
@@ -148,52 +163,45 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
 
   // Commit
   useFactory(
-    PeerLedgerToken,
-    [
-      ChannelName,
-      NodeName,
-      Environment,
-      BlockStore,
-      StateDB,
-      HistoryStore,
-      Tokens.PrivateDataStore,
-      LedgerOriginToken,
-      StateSupportToken,
-    ],
+    ledger,
     {
-      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin, support) =>
+      channel,
+      node,
+      environment,
+      blocks,
+      state: Tokens.StateDB,
+      history: Tokens.HistoryStore,
+      privateStore: Tokens.PrivateDataStore,
+      origin,
+      support: StateSupportToken,
+      bases: LedgerBasesToken,
+      guard: CommitGuardToken,
+      committer: later(Tokens.Committer),
+    },
+    {
+      create: ({ environment: { logger, clock }, state, origin, support, committer, ...deps }) =>
         openLedger(
           {
-            channel,
-            node,
-            blocks,
+            ...deps,
             state: state.capabilities.snapshot ? state : support.withSnapshots(state),
-            history,
-            privateStore,
             clock,
-            disk,
-            logger: logger.child({ subsystem: 'ledger', channel }),
+            logger: logger.child({ subsystem: 'ledger', channel: deps.channel }),
+            onFailure: (error) => committer()?.halt(error),
           },
           origin,
         ),
       stop: (ledger) => ledger.privateData.stop(),
     },
   ),
-  useFactory(
-    CommitterOptionsToken,
-    [PeerLedgerToken, Tokens.IdentityProvider, Environment, CommitSettingsToken, LedgerOriginToken],
-    {
-      create: committerOptions,
-    },
-  ),
+  useFactory(CommitterOptionsToken, { ledger, provider, environment, settings: CommitSettingsToken, origin }, committerOptions),
   useFactory(
     TrustedMspsToken,
-    [CommitterOptionsToken, PeerLedgerToken, Tokens.IdentityProvider, Environment, LedgerOriginToken],
+    { options: CommitterOptionsToken, ledger, provider, environment, origin },
     {
-      create: (options, ledger, provider, { disk, logger }, { genesis }) =>
+      create: ({ options, ledger, provider, environment: { disk, logger }, origin }) =>
         TrustedMsps.open({
           ...options,
-          anchors: [genesis ?? [], options.joinBlock ?? []].flat(),
+          anchors: [origin.genesis ?? [], options.joinBlock ?? []].flat(),
           ledger,
           provider,
           disk,
@@ -202,29 +210,39 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       stop,
     },
   ),
+  useClass(BlockStepsToken, BlockSteps),
   useClass(Tokens.Committer, Committer),
-  useClass(ChannelSnapshotsToken, ChannelSnapshots),
 
   // Distribute private data
-  useFactory(PeerExchangeToken, [PrivateDataOptionsToken, Signer, Environment, PeerLedgerToken], {
-    create: (options, { mspId }, environment, ledger) =>
-      PeerExchange.open({ ...options, mspId, environment, ledger, folder: `${ledgerFolder(ledger.channel)}/transient` }),
-    stop: close,
-  }),
-  useFactory(PrivateDataExchangeToken, [PeerExchangeToken], { create: (exchange) => exchange }),
+  useFactory(
+    PeerExchangeToken,
+    { options: PrivateDataOptionsToken, signer, environment, ledger },
+    {
+      create: ({ options, signer: { mspId }, environment, ledger }) =>
+        PeerExchange.open({ ...options, mspId, environment, ledger, folder: `${ledgerFolder(ledger.channel)}/transient` }),
+      stop: close,
+    },
+  ),
+  useFactory(PrivateDataExchangeToken, { exchange: PeerExchangeToken }, ({ exchange }) => exchange),
   useFactory(
     PrivateDataServiceToken,
-    [PeerExchangeToken, Tokens.Committer, TrustedMspsToken, PrivateDataOptionsToken, Environment],
     {
-      create: (...deps) => new PrivateDataService(...deps),
+      exchange: PeerExchangeToken,
+      committer: Tokens.Committer,
+      msps: TrustedMspsToken,
+      options: PrivateDataOptionsToken,
+      environment,
+      interop: InteropRulesToken,
+    },
+    {
+      create: ({ exchange, committer, msps, options, environment, interop }) =>
+        new PrivateDataService(exchange, committer, msps, options, environment, interop),
       stop,
     },
   ),
 
-  // Avoid conflicts
-  useClass(KeyHoldsToken, KeyHolds),
-
   // Read
+  useValue(ConflictAvoidanceToken, NO_CONFLICT_AVOIDANCE),
   useClass(Tokens.LedgerReader, LedgerReader),
   useClass(ChannelIndexesToken, ChannelIndexes),
   useClass(PeerChannelToken, PeerChannel),

@@ -10,7 +10,8 @@ import { messageOf, wrapPort } from '@heddle/api/utilities'
 import { constructorDependencies, createRootContainer, type DependencyContainer, nameOf } from '../injection.ts'
 import type { ComponentSource, Container, InjectableClass, Resolver, ScopeKind } from './container.ts'
 import { guardPort } from './plugins/plugin-faults.ts'
-import type { Key, Provider, ResolvedByName } from './provider.ts'
+import type { Key, Provider, Resolved } from './provider.ts'
+import { FindToken } from './provider.ts'
 import { ScopeOverrides, shapeProblem, wrapperProblem } from './scope-overrides.ts'
 import { rulesOf, Tokens } from './tokens.ts'
 
@@ -42,6 +43,7 @@ export class Scope {
     this.parent = parent
     this.container = parent?.container.createChildContainer() ?? createRootContainer()
     this.overrides = new ScopeOverrides(kind)
+    this.set(FindToken, (token) => this.find(token))
   }
 
   /** Supplies a component that exists already. It takes the place of a provider, and the scope does not stop it. */
@@ -56,8 +58,8 @@ export class Scope {
   }
 
   /** Like `get`, for several components at once. */
-  getNamed<D extends Record<string, Token<unknown>>>(tokens: D): ResolvedByName<D> {
-    return Object.fromEntries(Object.entries(tokens).map(([name, token]) => [name, this.get(token)])) as ResolvedByName<D>
+  getNamed<D extends Record<string, Token<unknown>>>(tokens: D): Resolved<D> {
+    return Object.fromEntries(Object.entries(tokens).map(([name, token]) => [name, this.get(token)])) as Resolved<D>
   }
 
   /** Returns a component of this scope or an enclosing one if it exists already. */
@@ -69,11 +71,13 @@ export class Scope {
    * Runs the override hook, creates all components and starts the added services. It returns a promise only if one of these steps did.
    * After a failure the caller must `stop` the scope.
    *
+   * @param providers of two for the same token, the later one takes the place of the earlier
    * @throws ConfigError CONFIG_INVALID, ContainerError, PluginError PLUGIN_CREATE_FAILED, NetworkError NETWORK_STOPPED
    */
   open(providers: readonly Provider[], hook?: (container: Container) => Awaitable<void>): Awaitable<void> {
     const { overrides } = this
-    for (const provider of providers) this.providers.set(provider.token, provider)
+    const waiting = providers.filter(({ waitsForOpen }) => waitsForOpen)
+    for (const provider of providers) if (!provider.waitsForOpen) this.providers.set(provider.token, provider)
     const createAll = (): Awaitable<void> => {
       overrides.isSealed = true
       const overridden = [...overrides.registrations.keys(), ...overrides.wrappers.keys()].filter(
@@ -83,7 +87,8 @@ export class Scope {
     }
     const hooked = toAwaitable(hook?.(overrides.container({ resolve: (token) => this.resolver(this.activePath).resolve(token) })))
     const opened = andThen(hooked instanceof Promise ? this.awaitHook(hooked) : hooked, createAll)
-    return andThen(opened, () => inSequence(overrides.services, (key) => this.startService(key)))
+    const started = andThen(opened, () => inSequence(overrides.services, (key) => this.startService(key)))
+    return waiting.length === 0 ? started : andThen(started, () => this.add(waiting))
   }
 
   /** Creates further components in an open scope, in the order of the list. They are beyond the reach of overrides. */
@@ -186,9 +191,7 @@ export class Scope {
       const started = andThen(wrapped, () => {
         component = this.guarded(key, this.withStartErrorsNamed(path, component))
         if (provider?.start === undefined) return
-        return andThen(this.createAll(provider.dependencies, path), (values) =>
-          toAwaitable(provider.start!(component, ...values)),
-        )
+        return andThen(this.createAll(provider.dependencies, path), (values) => toAwaitable(provider.start!(component, values)))
       })
       return andThen(started, () => {
         this.container.registerInstance(key, component)
@@ -212,10 +215,10 @@ export class Scope {
     const registration = this.overrides.registrations.get(key) ?? (isOwnClass ? { useClass: key } : undefined)
     if (registration !== undefined)
       return andThen(this.fromRegistration(registration, provider, path), (component) => this.checked(path, component))
-    if (provider === undefined) return this.inherit(path)
-    const { useClass } = provider
+    const useClass = provider?.useClass
     if (useClass !== undefined) return andThen(this.createParameters(useClass, path), () => this.container.resolve(useClass))
-    return andThen(this.createAll(provider.dependencies, path), (values) => toAwaitable(provider.create!(...values)))
+    if (provider?.create === undefined) return this.inherit(path)
+    return andThen(this.createAll(provider.dependencies, path), (values) => toAwaitable(provider.create!(values)))
   }
 
   private fromRegistration(

@@ -8,7 +8,7 @@ import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Disk, Environment } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { type DiskSpace, spaceAt } from './disk-usage.ts'
-import { DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS, MIN_FREE_BYTES, REPEATED_HALT_MAX_BACKOFF_MS } from './limits.ts'
+import { DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS, MIN_FREE_BYTES, REPEATED_HALT_MAX_BACKOFF_MS } from './peer/deaths/limits.ts'
 
 export const DiskWatchToken = coreToken<DiskWatch>('DiskWatch')
 

@@ -32,8 +32,7 @@ function peerWith(dissemination: unknown): PeerNode {
     { stop: async () => {} } as Endorser,
     dissemination as Dissemination,
     new Map(),
-    { isOutage: false, notReadyReason: undefined },
-    { isFull: false },
+    { isOutage: false },
   )
 }
 

@@ -17,11 +17,3 @@ export const DEPLOY_RETRY_INTERVAL_MS = 200
 
 /** How long a remote deployment waits for an organization whose approval is not required. */
 export const DEPLOY_GRACE_MS = 5_000
-
-/** How long a migration waits for new orderers that fetch no blocks, and retries a step that no orderer accepts. */
-export const MIGRATION_STALL_TIMEOUT_MS = 30_000
-/** How long one orderer has for a step of a migration before the next is tried. */
-export const MIGRATION_BROADCAST_TIMEOUT_MS = 12_000
-export const MIGRATION_RETRY_INTERVAL_MS = 20
-/** A new orderer has caught up when it lacks at most this many blocks. It fetches those during the pause. */
-export const MIGRATION_MAX_LAG_BLOCKS = 32

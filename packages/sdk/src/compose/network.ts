@@ -5,55 +5,61 @@ import type { Environment, Logger, Metrics } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
-import { close, type Provider, useFactory } from '@heddle/core/internal/compose/provider'
+import { close, type Provider, useFactory, useValue } from '@heddle/core/internal/compose/provider'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { AttemptTurns, AttemptTurnsToken } from '@heddle/core/internal/node/peer/deaths/block-attempts'
 import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
+import { NETWORK_UPKEEP } from '../features/upkeep/providers.ts'
 import { loadPlugins } from './plugins/load-plugins.ts'
 import { ProcessContext } from './process-context.ts'
 
 /** The environment of work that belongs to no node: clients, deployments, certificate authorities. */
 export const NetworkEnvironmentToken = coreToken<Environment>('NetworkEnvironment')
 
-const { Clock, Random, SignaturePool, IdentityProvider } = Tokens
-const { Config, Plugins, PluginContext } = Context
-const { Hub } = ProcessContext
+// The tokens have the names under which the factories take them.
+const { Clock: clock, Random: random, Logger: logger, Metrics: metrics, SignaturePool: signatures } = Tokens
+const { Config: config, Plugins: plugins, PluginContext: context } = Context
+const { Hub: hub } = ProcessContext
+const environment = NetworkEnvironmentToken
 
 /** The components that all nodes of a process share. Dynamic imports keep unused dependencies out of the start-up time. */
 export const NETWORK_PROVIDERS: readonly Provider[] = [
-  useFactory(Clock, [], { create: () => systemClock }),
-  useFactory(Random, [Config], { create: ({ seed }) => (seed === undefined ? systemRandom() : seededRandom(seed)) }),
-  useFactory(Tokens.Logger, [Config], { create: createLogger }),
-  useFactory(Tokens.Metrics, [Config], { create: createMetrics }),
-  useFactory(SignaturePool, [], {
-    create: async () =>
-      (await import('@heddle/identity-x509/internal/signature-pool/threaded-signature-pool')).createSignaturePool(),
-    stop: close,
-  }),
-  useFactory(AttemptTurnsToken, [], { create: () => new AttemptTurns() }),
-  useFactory(Hub, [], { create: () => inProcessHub() }),
-  useFactory(NetworkEnvironmentToken, [Config, Clock, Random, Tokens.Logger, Tokens.Metrics, Hub], {
-    create(config, clock, random, logger, metrics, hub) {
-      const transport = hub.connect({ name: `network ${config.name}`, identity: new Uint8Array(0) }, metrics)
-      return { clock, random, logger, metrics, transport, disk: memoryDisk() }
+  useValue(clock, systemClock),
+  useFactory(random, { config }, ({ config: { seed } }) => (seed === undefined ? systemRandom() : seededRandom(seed))),
+  useFactory(logger, { config }, ({ config }) => createLogger(config)),
+  useFactory(metrics, { config }, ({ config }) => createMetrics(config)),
+  useFactory(
+    signatures,
+    {},
+    {
+      create: async () =>
+        (await import('@heddle/identity-x509/internal/signature-pool/threaded-signature-pool')).createSignaturePool(),
+      stop: close,
     },
+  ),
+  ...NETWORK_UPKEEP,
+  useFactory(hub, {}, () => inProcessHub()),
+  useFactory(environment, { config, clock, random, logger, metrics, hub }, ({ config, hub, ...shared }) => {
+    const transport = hub.connect({ name: `network ${config.name}`, identity: new Uint8Array(0) }, shared.metrics)
+    return { ...shared, transport, disk: memoryDisk() }
   }),
-  useFactory(Plugins, [Config, NetworkEnvironmentToken], { create: loadPlugins }),
-  useFactory(PluginContext, [Config, NetworkEnvironmentToken, SignaturePool], {
-    create: ({ name, base }, environment, signatures) => ({
-      node: name,
-      mspId: '',
-      identity: new Uint8Array(0),
-      // Instruments of the same name must have the same labels here as on the nodes.
-      environment: { ...environment, metrics: withLabels(environment.metrics, { node: name }) },
-      signatures,
-      ...(base === undefined ? {} : { base }),
-    }),
-  }),
-  useFactory(IdentityProvider, [Plugins, PluginContext], {
-    create: ({ identity }, context) => identity.create(context),
-    stop: close,
-  }),
+  useFactory(plugins, { config, environment }, ({ config, environment }) => loadPlugins(config, environment)),
+  useFactory(context, { config, environment, signatures }, ({ config: { name, base }, environment, signatures }) => ({
+    node: name,
+    mspId: '',
+    identity: new Uint8Array(0),
+    // Instruments of the same name must have the same labels here as on the nodes.
+    environment: { ...environment, metrics: withLabels(environment.metrics, { node: name }) },
+    signatures,
+    ...(base === undefined ? {} : { base }),
+  })),
+  useFactory(
+    Tokens.IdentityProvider,
+    { plugins, context },
+    {
+      create: ({ plugins, context }) => plugins.identity.create(context),
+      stop: close,
+    },
+  ),
 ]
 
 export async function createLogger(config: NetworkConfig): Promise<Logger> {

@@ -1,34 +1,54 @@
 // One channel of one node without a network around it, assembled by the same providers as in a network.
 
-import type { StateDB } from '@heddle/api'
+import type { IdentityProvider, StateDB } from '@heddle/api'
+import type { BlockStore } from '@heddle/api/block-store'
+import type { Signer } from '@heddle/api/identity'
 import { Retrier, RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import type { HistoryStore } from '@heddle/api/internal/ports/history'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/ledger'
+import type { Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
+import type { Environment } from '@heddle/api/utilities'
 import { scaledToMemory } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
-import { CHANNEL_STORAGE } from '@heddle/core/internal/compose/node'
 import { ORDERER_CHANNEL_PROVIDERS } from '@heddle/core/internal/compose/orderer'
 import { CommitSettingsToken, PEER_CHANNEL_PROVIDERS, PrivateDataOptionsToken } from '@heddle/core/internal/compose/peer'
-import type { Provider } from '@heddle/core/internal/compose/provider'
+import { useValue } from '@heddle/core/internal/compose/provider'
 import { Scope } from '@heddle/core/internal/compose/scope'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
-import { type ChainSupportDeps, OrderingOptionsToken } from '@heddle/core/internal/flow/order/chain-support'
+import type { PluginAssignment } from '@heddle/core/internal/flow/order/migration/consensus-switch'
+import type { OrderingOptions } from '@heddle/core/internal/flow/order/orderer-set'
+import { OrderingOptionsToken } from '@heddle/core/internal/flow/order/orderer-set'
 import { type OrderingHost, OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
+import type { RecoveryOptions } from '@heddle/core/internal/flow/order/recovery/recovery-record'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '@heddle/core/internal/node/peer/chaincode/chaincode-registry'
 import { type BlockSources, BlockSourcesToken } from '@heddle/core/internal/node/peer/dissemination-host'
-import { HoldLimitsToken } from '@heddle/core/internal/node/peer/holds/key-holds'
 import { LedgerOriginToken } from '@heddle/core/internal/node/peer/open-ledger'
 import { type PeerChannel, PeerChannelToken } from '@heddle/core/internal/node/peer/peer-channel'
 import type { PrivateDataOptions } from '@heddle/core/internal/node/peer/private-data/peer-exchange'
+import { consensusSwitch, ONE_PLUGIN } from '../features/migration/switching.ts'
+import { CHAIN_GUARD, RecoveryOptionsToken } from '../features/recovery/guard.ts'
 import { LEDGER_SUPPORT, PEER_CHANNEL_DEFAULTS } from './node-defaults.ts'
 
 /** The ports of a channel on either kind of node. The caller opens and closes the stores. */
-type ChannelPorts = Pick<ChainSupportDeps, 'channel' | 'store' | 'provider' | 'signer' | 'environment'>
+interface ChannelPorts {
+  readonly channel: string
+  readonly store: BlockStore
+  readonly provider: IdentityProvider
+  readonly signer: Signer
+  readonly environment: Environment
+}
 
-/** The caller brings the stores. */
-const isNeeded = (provider: Provider): boolean => !CHANNEL_STORAGE.includes(provider)
+/** What an orderer's channel needs in addition. */
+export interface OrdererChannelPorts extends ChannelPorts, OrderingOptions, RecoveryOptions {
+  readonly consenter: Consenter
+  /** Default: the orderer has one plugin, and rejects a change of consensus type. */
+  readonly migration?: PluginAssignment
+}
+
+const AssignmentToken = coreToken<PluginAssignment>('PluginAssignment')
 
 /** What a peer's channel needs in addition. */
 export interface PeerChannelPorts extends ChannelPorts {
@@ -46,11 +66,14 @@ export interface PeerChannelPorts extends ChannelPorts {
  *
  * @throws OrderError ORDER_CHAIN_EMPTY
  */
-export async function openOrdererChannel(deps: ChainSupportDeps): Promise<OrderingHost> {
+export async function openOrdererChannel(deps: OrdererChannelPorts): Promise<OrderingHost> {
   const genesis = await deps.store.get(0)
   if (genesis === undefined) throw new OrderError('ORDER_CHAIN_EMPTY', 'no genesis block', { channel: deps.channel })
   const scope = channelScope(deps, genesis).set(Tokens.Consenter, deps.consenter).set(OrderingOptionsToken, deps)
-  await scope.open(ORDERER_CHANNEL_PROVIDERS.filter(isNeeded))
+  scope.set(RecoveryOptionsToken, { ...deps, doubt: await deps.doubts?.read() })
+  const switching =
+    deps.migration === undefined ? ONE_PLUGIN : [useValue(AssignmentToken, deps.migration), ...consensusSwitch(AssignmentToken)]
+  await scope.open([...ORDERER_CHANNEL_PROVIDERS, ...CHAIN_GUARD, ...switching])
   return scope.get(OrderingHostToken)
 }
 
@@ -61,16 +84,15 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
     .set(Tokens.StateDB, ports.state)
     .set(Tokens.HistoryStore, ports.history)
     .set(BlockSourcesToken, ports.sources)
-    .set(HoldLimitsToken, { heldProposals: 0, holdLease: 0 })
     .set(CommitSettingsToken, { pendingBlocks: ports.pendingBlocks })
-    .set(LedgerOriginToken, { genesis: ports.genesis, progress: () => {} })
+    .set(LedgerOriginToken, { genesis: ports.genesis })
     .set(PrivateDataOptionsToken, {
       peers: ports.peers ?? (() => []),
       timeoutMs: DEFAULTS['limits.privateDataTimeout'].value,
       transientStoreBytes: scaledToMemory(DEFAULTS['limits.transientStoreBytes'].value),
     })
     .set(ChaincodeRegistryToken, new ChaincodeRegistry())
-  await scope.open([...PEER_CHANNEL_PROVIDERS.filter(isNeeded), ...PEER_CHANNEL_DEFAULTS, ...LEDGER_SUPPORT])
+  await scope.open([...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS, ...LEDGER_SUPPORT])
   return scope.get(PeerChannelToken)
 }
 

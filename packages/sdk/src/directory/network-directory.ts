@@ -8,8 +8,8 @@ import { traceLists } from '@heddle/core/internal/channel/config/earlier-lists'
 import { listProblems, withEarlierLists } from '@heddle/core/internal/channel/config/listed-nodes'
 import { memberOf } from '@heddle/core/internal/channel/policy/signed-data'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
-import { MAX_FORMER_ADDRESSES } from '@heddle/core/internal/node/limits'
 import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, sameNodeIn } from './channel-nodes.ts'
+import { MAX_FORMER_ADDRESSES } from './limits.ts'
 
 type Role = LedgerNode['role']
 

@@ -7,6 +7,7 @@ export type { RuleView } from '@heddle/api/internal/channel/policy-failure'
 export { privateNamespace } from '@heddle/api/ledger'
 export { commitError } from '@heddle/client/internal/gateway/commit'
 export { describeSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
+export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
 export { checkAccess, validMember } from '@heddle/core/internal/flow/endorse/access-control'
 export {
   historyPage,
@@ -16,7 +17,6 @@ export {
   type StatePageOptions,
 } from '@heddle/core/internal/flow/endorse/state-pages'
 export { type Collection, isCollectionMember, readCollection } from '@heddle/core/internal/flow/private-data/collections'
-export type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
 export { actionOf, blockSummary, invocationOf } from '../inspect/block-view.ts'
 export {
   CONFIG_VALUE_TYPES,

@@ -105,16 +105,18 @@ export type {
   StorageDefinition,
 } from '@heddle/core/internal/config/definition'
 export type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
+export type { ChainConflict, RecoveryStatus } from '@heddle/core/internal/extension-points/chain-guard'
+export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
+export type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
 export type { CollectionRecord } from '@heddle/core/internal/flow/commit/collection-history'
-export type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
-export type { ChainConflict, RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/recovery-status'
+export type { OrderingCondition } from '@heddle/core/internal/flow/order/ordering-host'
 export type { ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
-export type { SnapshotInfo, StateEntry } from '@heddle/core/internal/flow/snapshot/format'
+export type { StateEntry } from '@heddle/core/internal/flow/snapshot/format'
 export type { SnapshotReader, SnapshotSource } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
 export type { ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'
 export type { DeliverOptions } from '@heddle/core/internal/node/peer/dissemination/deliver-dissemination'
-export type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
-export type { PeerChannelStatus } from '@heddle/core/internal/node/peer/peer-channel'
+export type { PeerChannelCondition } from '@heddle/core/internal/node/peer/peer-channel'
+export type { MspChange } from '@heddle/core/internal/node/peer/private-data/msp-trust'
 export type { MissingPrivateData } from '@heddle/core/internal/node/peer/private-data/reconciler'
 export type { LocalUser } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
 export type { ServiceProgress, ServiceStatus } from '@heddle/core/internal/node/peer/service-plugins/service'
@@ -133,7 +135,6 @@ export type {
   ChannelNode,
   ChannelStatus,
   FindingKind,
-  MspChange,
   NodeDetails,
   RemedyStep,
   StatusCaller,
@@ -155,6 +156,7 @@ export type {
 } from '../admin/migration/types.ts'
 export type { IdentitySource, OpenIdentity } from '../compose/plugins/open-identity.ts'
 export type { ConfigOrigin } from '../config/resolve-config.ts'
+export type { OrderingStatus, PeerChannelStatus } from '../features/status/node-status.ts'
 export type { InspectedLedger } from '../inspect/inspected-ledger.ts'
 export type { ReplayDifference } from '../inspect/replay/differences.ts'
 export type { ReplayResult } from '../inspect/replay/replay-transaction.ts'

@@ -5,7 +5,7 @@ import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
 import type { Height, StateReader } from '@heddle/api/state-db'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-import type { HotKey } from '@heddle/core/internal/node/peer/holds/hot-key'
+import type { HotKey } from '@heddle/core/internal/extension-points/conflict-avoidance'
 
 /** A ledger that can be inspected: the `LedgerReader` of a running peer, or the result of `openOfflineLedger`. The members are those of `LedgerReader`. */
 export interface InspectedLedger {

@@ -3,7 +3,7 @@
 
 import type { RuleView } from '@heddle/api/internal/channel/policy-failure'
 import type { Height } from '@heddle/api/state-db'
-import type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
+import type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
 import type { Plain } from './plain.ts'
 
 /** Bytes, as `text` if they are UTF-8 without control characters other than white space, and otherwise as `base64`. */

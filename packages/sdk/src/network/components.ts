@@ -8,7 +8,7 @@ import { Tokens } from '@heddle/core'
 import type { ConsenterLookup } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import { Context } from '@heddle/core/internal/compose/context'
 import type { NetworkPlugins } from '@heddle/core/internal/compose/plugins/network-plugins'
-import { type Provider, useFactory, useNamed, useStep } from '@heddle/core/internal/compose/provider'
+import { type Provider, useFactory, useStep } from '@heddle/core/internal/compose/provider'
 import type { Scope } from '@heddle/core/internal/compose/scope'
 import type { ChaincodeConfig, NetworkConfig } from '@heddle/core/internal/config/definition'
 import { logChanges } from '../admin/chaincode/deploy-chaincode.ts'
@@ -100,19 +100,19 @@ const nodeDeps = coreToken<PeerDeps>('network.nodeDeps')
 /** They are created in this order, after those that an override can replace. Nothing is written to the data folder before its lock. */
 const PROVIDERS: readonly Provider[] = [
   // What this process runs
-  useFactory(setups, [configured, plugins], { create: (configured, { ordering }) => OrderingSetups.open(configured, ordering) }),
-  useFactory(disks, [configured], { create: ({ folder }) => new NodeDisks(folder) }),
-  useFactory(topology, [setups, request], { create: (setups, { only }) => new Topology(setups.withAllOrderers(), only) }),
-  useNamed(config, { configured, setups, disks, topology, environment }, async (deps) =>
+  useFactory(setups, { configured, plugins }, ({ configured, plugins }) => OrderingSetups.open(configured, plugins.ordering)),
+  useFactory(disks, { configured }, ({ configured }) => new NodeDisks(configured.folder)),
+  useFactory(topology, { setups, request }, ({ setups, request }) => new Topology(setups.withAllOrderers(), request.only)),
+  useFactory(config, { configured, setups, disks, topology, environment }, async (deps) =>
     deps.setups.withAllOrderers({ chaincodes: await keptChaincodes(deps) }),
   ),
   // From here on, the nodes see the completed configuration too.
-  useStep('configuration', [scope, config], (scope, config) => void scope.set(Context.Config, config)),
-  useStep('data folder lock', [config, topology], lockDataFolder),
+  useStep('configuration', { scope, config }, ({ scope, config }) => void scope.set(Context.Config, config)),
+  useStep('data folder lock', { config, topology }, ({ config, topology }) => lockDataFolder(config, topology)),
 
   // Organizations and channels
-  useNamed(organizations, { config, topology, provider, environment, request }, openOrganizations),
-  useNamed(channels, { config, configured, topology, plugins, organizations, environment }, (deps) => {
+  useFactory(organizations, { config, topology, provider, environment, request }, openOrganizations),
+  useFactory(channels, { config, configured, topology, plugins, organizations, environment }, (deps) => {
     const { config, configured, topology, plugins, organizations, environment } = deps
     return new ChannelRegistry(
       config,
@@ -124,29 +124,28 @@ const PROVIDERS: readonly Provider[] = [
       environment.logger,
     )
   }),
-  useFactory(directory, [channels], { create: (channels) => channels.directory }),
-  useFactory(consentersOf, [directory], { create: consenterLookup }),
+  useFactory(directory, { channels }, ({ channels }) => channels.directory),
+  useFactory(consentersOf, { directory }, ({ directory }) => consenterLookup(directory)),
 
   // What the nodes share
-  useNamed(resources, { config, plugins, context, provider, organizations, directory, disks }, async (deps) => {
+  useFactory(resources, { config, plugins, context, provider, organizations, directory, disks }, async (deps) => {
     const { config, plugins, context, provider, organizations, directory, disks } = deps
     const transports = await plugins.transport?.create(context)
     if (transports === undefined) return { disks, wire: undefined }
     const { Wire } = await import('../rpc/wire.ts')
     return { disks, wire: new Wire(transports, config, provider, organizations.store.organizations, directory) }
   }),
-  useFactory(nodes, [], { create: () => new NodeRegistry() }),
-  useFactory(generation, [], { create: () => new Generation() }),
-  useFactory(Context.LocalNodes, [nodes, disks], {
-    create: (nodes, disks) =>
-      localNodes(
-        () => [...nodes.orderers.keys(), ...nodes.peers.keys()],
-        () => disks.common(),
-      ),
-  }),
+  useFactory(nodes, {}, () => new NodeRegistry()),
+  useFactory(generation, {}, () => new Generation()),
+  useFactory(Context.LocalNodes, { nodes, disks }, ({ nodes, disks }) =>
+    localNodes(
+      () => [...nodes.orderers.keys(), ...nodes.peers.keys()],
+      () => disks.common(),
+    ),
+  ),
 
   // Clients and administrators
-  useNamed(
+  useFactory(
     gateways,
     {
       config,
@@ -165,28 +164,28 @@ const PROVIDERS: readonly Provider[] = [
     ({ request, resources, ...deps }) =>
       new NetworkGateways({ ...deps, wire: resources.wire, override: request.overrides.gateway }),
   ),
-  useNamed(connect, { topology, scope, environment, nodes, directory, organizations, gateways }, ({ topology, ...deps }) => {
+  useFactory(connect, { topology, scope, environment, nodes, directory, organizations, gateways }, ({ topology, ...deps }) => {
     return (channel) =>
       topology.isClient ? transportConnection(deps, channel) : localConnection(deps, channel, topology.hasAllNodes)
   }),
-  useNamed(
+  useFactory(
     chaincodes,
     { config, topology, environment, nodes, disks, channels, organizations, connect, generation },
     (deps) => new NetworkChaincodes(deps),
   ),
 
   // Starting, stopping and reverting nodes
-  useNamed(
+  useFactory(
     nodeDeps,
     { scope, request, topology, environment, organizations, channels, directory, nodes, gateways, consentersOf },
     depsOfNodes,
   ),
-  useNamed(
+  useFactory(
     launcher,
     { config, topology, setups, clock, nodeDeps, nodes, channels, organizations, chaincodes, generation },
     (deps) => new NodeLauncher(deps),
   ),
-  useNamed(
+  useFactory(
     snapshots,
     { disks, setups, nodes, channels, organizations, chaincodes, generation, gateways, clock },
     (deps) => new Snapshots(deps),

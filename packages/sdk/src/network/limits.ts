@@ -15,24 +15,11 @@ export const CONFIG_REQUEST_TIMEOUT_MS = 5_000
 /** A wait for peers fails if none commits a block for this long. It exceeds the time that they need to fail over to another orderer. */
 export const COMMIT_STALL_TIMEOUT_MS = 30_000
 
-/** How often the nodes of a process are checked for problems, and how long an orderer has to respond to a peer's probe. */
-export const HEALTH_CHECK_INTERVAL_MS = 5_000
-/** A peer is cut off after this many checks without a response from any orderer. A restart of the only orderer takes less. */
-export const SILENT_ORDERER_CHECKS = 2
-/** How often a lasting problem is logged again. */
-export const PROBLEM_REMINDER_MS = 600_000
-
 /** Limits of the operations endpoint, whose clients send only small requests. */
 export const OPERATIONS_MAX_HEADER_BYTES = 8 * 1024
 export const OPERATIONS_MAX_BODY_CHARS = 8 * 1024
 export const OPERATIONS_MAX_CONNECTIONS = 256
 export const OPERATIONS_REQUEST_TIMEOUT_MS = 10_000
-
-/** The time allowed for an orderer to report its chain. */
-export const MIGRATION_STATUS_TIMEOUT_MS = 2_000
-
-/** After it has measured its ledgers, a process pauses this many times as long as that took. */
-export const LEDGER_SIZE_PAUSE_FACTOR = 100
 
 /** A request of this size takes about as long as writing all metrics. */
 export const OPERATIONS_SCRAPE_BYTES = 256 * 1024

@@ -1,12 +1,12 @@
 import type { IdentityProvider } from '@heddle/api'
-import { TAKEOVER_CHECK_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
 import type { Block } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import type { MigrationSupport } from '@heddle/core/internal/flow/order/migration/epoch'
+import type { PluginAssignment } from '@heddle/core/internal/flow/order/migration/consensus-switch'
+import { TAKEOVER_CHECK_TIMEOUT_MS } from '@heddle/core/internal/flow/order/migration/limits'
 import type { TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import { checkTakeover } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import { remoteTakeover } from '@heddle/core/internal/node/orderer/takeover'
@@ -35,7 +35,7 @@ interface ChannelMigrationDeps {
 }
 
 /** Tells one channel of an orderer which nodes run which ordering plugin, before and after a migration. */
-export class ChannelMigration implements MigrationSupport {
+export class ChannelMigration implements PluginAssignment {
   constructor(private readonly deps: ChannelMigrationDeps) {}
 
   runs(type: string): boolean {

@@ -1,18 +1,17 @@
-import type { Token } from '@heddle/api/internal/ports/tokens'
+import type { DeliverEndpoint, NodeDirectory } from '@heddle/api/dissemination'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
+import type { Transport } from '@heddle/api/transport'
 import type { Overrides } from '@heddle/core'
-import { Tokens } from '@heddle/core'
-import { Context } from '@heddle/core/internal/compose/context'
-import type { Provider } from '@heddle/core/internal/compose/provider'
-import { useStep } from '@heddle/core/internal/compose/provider'
+import type { ConsenterLookup } from '@heddle/core/internal/broadcast/broadcast-endpoint'
+import type { ConfigChain } from '@heddle/core/internal/channel/config/config-history'
 import type { Scope } from '@heddle/core/internal/compose/scope'
 import type { OrganizationConfig } from '@heddle/core/internal/config/definition'
 import type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
-import { addressOf } from '../config/node-address.ts'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
-import type { DirectorySyncDeps } from '../rpc/directory-sync.ts'
+import type { RemoteNodes } from '../rpc/remote-nodes.ts'
+import type { HostedService } from './hosted-service.ts'
 
 /** What a node needs from its network. */
 export interface NodeDeps {
@@ -35,27 +34,34 @@ export interface NodeDeps {
 
 export const NodeDepsToken = coreToken<NodeDeps>('NodeDeps')
 
-/**
- * Provides the exchange of addresses and config blocks with the channel's nodes in other processes.
- *
- * @param depsOf returns the node's chain and its listener, given the component of `token`
- */
-export function useDirectorySync<T>(
-  token: Token<T>,
-  depsOf: (component: T) => Pick<DirectorySyncDeps, 'chain' | 'onUnlistedPeer'>,
-): Provider {
-  const { NodeName, ChannelName, Environment, IdentityProvider } = Tokens
-  return useStep(
-    'DirectorySync',
-    [token, NodeDepsToken, Context.Config, NodeName, ChannelName, Environment, IdentityProvider],
-    async (component, deps, config, node, channel, environment, provider) => {
-      const address = addressOf(config, node)
-      // A follower may have the identity of a real peer, and must not take over its address.
-      if (address === undefined || deps.fabricOf(channel)?.follow === true) return
-      const { DirectorySync } = await import('../rpc/directory-sync.ts')
-      const sync = new DirectorySync({ ...deps, channel, environment, provider, address, ...depsOf(component) })
-      sync.start()
-      return () => sync.stop()
-    },
-  )
+/** What the components of a channel may ask of their node's supervisor. All of it applies to the start in which the channel was opened. */
+export interface Supervision {
+  /** Restarts the node, whose next start repairs what it can. */
+  restart(): void
+  /** Reports that the channel has halted. The node restarts if that may help. */
+  halted(error: unknown): void
+  /**
+   * Says what the node is doing to start.
+   *
+   * @throws NetworkError NETWORK_STOPPED if the node is stopping
+   */
+  report(activity: string): void
 }
+
+export const SupervisionToken = coreToken<Supervision>('Supervision')
+/** The channel's configs and blocks, on either kind of node. */
+export const ConfigChainToken = coreToken<ConfigChain>('ConfigChain')
+
+/** How a peer reaches the other nodes. */
+export interface OtherNodes {
+  /** Where the dissemination plugins of this process listen. */
+  readonly listeners: NodeDirectory
+  /** Returns the running orderers of a channel in this process. */
+  localOrderers(channel: string): readonly DeliverEndpoint[]
+  readonly consentersOf: ConsenterLookup
+  /** Returns the nodes of other processes as reached over a transport; undefined if there are none. */
+  remoteNodes(via: () => Transport): RemoteNodes | undefined
+}
+
+export const OtherNodesToken = coreToken<OtherNodes>('OtherNodes')
+export const HostedServicesToken = coreToken<readonly HostedService[]>('HostedServices')

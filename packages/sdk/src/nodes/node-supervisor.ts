@@ -5,33 +5,28 @@ import { keepAlive } from '@heddle/api/internal/concurrency/keep-alive'
 import { RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
+import type { Token } from '@heddle/api/internal/ports/tokens'
 import type { Transport } from '@heddle/api/transport'
-import { messageOf } from '@heddle/api/utilities'
 import type { Container } from '@heddle/core'
 import { Tokens } from '@heddle/core'
 import type { NodeScope } from '@heddle/core/internal/compose/container'
 import { Context } from '@heddle/core/internal/compose/context'
 import type { Provider } from '@heddle/core/internal/compose/provider'
 import { Scope } from '@heddle/core/internal/compose/scope'
-import { damagedStore, isBlockDamage } from '@heddle/core/internal/flow/scrub/errors'
-import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { DiskWatch, DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { NodeError } from '@heddle/core/internal/node/errors'
 import { NodeLifecycle } from '@heddle/core/internal/node/node-lifecycle'
 import { RotatingSignerToken } from '../compose/node-defaults.ts'
 import { ProcessContext } from '../compose/process-context.ts'
+import { ClosedRepairToken } from '../features/upkeep/closed-repair.ts'
 import { delegateTls, signerOf } from '../pki/external-key.ts'
 import type { Member } from '../pki/identities.ts'
 import type { ChannelObserver } from '../status/channel-observer.ts'
 import { ChannelObserverToken } from '../status/channel-observer.ts'
 import type { NodeDeps } from './node-deps.ts'
-import { NodeDepsToken } from './node-deps.ts'
-import { CLOSED_REPAIR, ClosedRepairToken, RestartToken } from './scrubbing.ts'
-import { SelfRestart } from './self-restart.ts'
-
-/** Each store may turn out to be damaged in turn. */
-const MAX_REPAIRS_AT_START = 5
+import { NodeDepsToken, SupervisionToken } from './node-deps.ts'
+import { isStateBehind, SelfRestart } from './self-restart.ts'
 
 /** Starts and stops a peer or orderer of this process. It outlives restarts: each start opens a new node scope. */
 export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D extends NodeDeps = NodeDeps> {
@@ -105,6 +100,11 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     return this.scope?.find(Tokens.Signer)
   }
 
+  /** Returns a component of one of the node's channels, if it exists. */
+  find<T>(channel: string, token: Token<T>): T | undefined {
+    return this.channelScopes.get(channel)?.find(token)
+  }
+
   /** The observers of the channels that the node serves. */
   get observers(): readonly ChannelObserver[] {
     return this.current === undefined
@@ -159,12 +159,14 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   }
 
   /**
-   * Restarts the node when its disk works again, if a channel has halted because of a failure of the system.
+   * Restarts the node if a channel has halted because of a failure of the system, or because the state database has lost data.
    *
    * @param scope the node's when it opened the channel
    */
   protected onHalt(scope: Scope, error: unknown): void {
-    if (this.scope === scope) this.disk.resumeAfter(error, scope.get(Tokens.Disk), () => this.restart())
+    if (this.scope !== scope) return
+    this.disk.resumeAfter(error, scope.get(Tokens.Disk), () => this.restart())
+    if (isStateBehind(error)) this.selfRestart.request('the state database has lost data')
   }
 
   protected async openScope(scope: Scope, providers: readonly Provider[]): Promise<void> {
@@ -204,48 +206,29 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   protected addChannelScope(parent: Scope, { name, genesis }: ChannelRecord): Scope {
     const scope = new Scope('channel', `${name} of ${this.name}`, parent).set(Tokens.ChannelName, name)
     if (genesis !== undefined) scope.set(Context.Genesis, genesis)
-    scope.set(RestartToken, () => {
-      if (this.scope !== parent) return
-      const { logger } = parent.get(Tokens.Environment)
-      const { stops } = this
-      this.restart().catch((err: unknown) => {
-        if (this.stops !== stops) return
-        logger.error({ err }, 'failed to restart the node; trying again')
-        this.selfRestart.request('a repair needs another start')
-      })
+    scope.set(SupervisionToken, {
+      restart: () => this.restartForRepair(parent),
+      halted: (error) => this.onHalt(parent, error),
+      report: (activity) => {
+        parent.assertOpen()
+        this.activity = activity
+      },
     })
     this.channelScopes.set(name, scope)
     this.activity = `opening channel ${name}`
     return scope
   }
 
-  /**
-   * Opens a channel, and repairs what keeps it from opening. If no node has supplied a damaged block yet, the channel stays closed until one does.
-   *
-   * @param addScope returns a new scope for the channel
-   * @param open it stops the scope if it fails because of damage
-   */
-  protected async openRepairing(addScope: () => Scope, open: (scope: Scope) => Promise<void>): Promise<void> {
-    for (let repairs = 0; ; repairs++) {
-      const scope = addScope()
-      try {
-        return await open(scope)
-      } catch (error) {
-        const [disk, store] = [scope.get(Tokens.Disk), damagedStore(error)]
-        if (repairs === MAX_REPAIRS_AT_START || !scope.isOpen || disk.realPath('') === undefined) throw error
-        if (store !== undefined) {
-          const record = await ScrubRecord.open(disk, scope.get(Tokens.ChannelName))
-          if (!record.mayRebuild) throw error
-          await record.addFinding(messageOf(error), store)
-          continue
-        }
-        if (!isBlockDamage(error) || scope.get(Tokens.BlockStoreProvider).openDamaged === undefined) throw error
-        const closed = addScope()
-        await closed.open([CLOSED_REPAIR])
-        if (!(await closed.get(ClosedRepairToken).isDone)) return
-        await closed.stop()
-      }
-    }
+  /** @param scope the node's when it opened the channel */
+  private restartForRepair(scope: Scope): void {
+    if (this.scope !== scope) return
+    const { logger } = scope.get(Tokens.Environment)
+    const { stops } = this
+    this.restart().catch((err: unknown) => {
+      if (this.stops !== stops) return
+      logger.error({ err }, 'failed to restart the node; trying again')
+      this.selfRestart.request('a repair needs another start')
+    })
   }
 
   protected async openChannelScope(scope: Scope, channel: string, providers: readonly Provider[]): Promise<void> {

@@ -2,29 +2,27 @@ import { Tokens } from '@heddle/core'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { privateKeyFingerprint } from '@heddle/core/internal/channel/config/raft-consenters'
 import { Context } from '@heddle/core/internal/compose/context'
-import { ORDERER_CHANNEL_PROVIDERS, ORDERER_PROVIDERS } from '@heddle/core/internal/compose/orderer'
+import { ORDERER_PROVIDERS } from '@heddle/core/internal/compose/orderer'
 import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import type { Scope } from '@heddle/core/internal/compose/scope'
+import { isBlockDamage } from '@heddle/core/internal/flow/commit/errors'
 import type { TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
-import { type OrderingHost, OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
-import { damagedStore, isBlockDamage } from '@heddle/core/internal/flow/scrub/errors'
+import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
+import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
 import { type OrdererNode, OrdererNodeToken } from '@heddle/core/internal/node/orderer/orderer-node'
 import type { OrdererComponents } from '@heddle/core/internal/node/orderer/participation'
 import { ORDERER_DEFAULTS } from '../compose/node-defaults.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { ProcessContext } from '../compose/process-context.ts'
+import { LocalTakeoverToken } from '../features/migration/providers.ts'
+import { openRepairing } from '../features/upkeep/closed-repair.ts'
 import { delegateTls } from '../pki/external-key.ts'
 import type { Member } from '../pki/identities.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeSupervisor } from './node-supervisor.ts'
 import { OrdererChannels } from './orderer-channels.ts'
-import {
-  LocalTakeoverToken,
-  ORDERER_CHANNEL_INPUTS,
-  ORDERER_CHANNEL_SERVING,
-  ServedChannelToken,
-  storedIdentity,
-} from './orderer-serving.ts'
+import { ORDERER_CHANNEL } from './orderer-serving.ts'
+import { ServedChannelToken, storedIdentity } from './served-channel.ts'
 import { UnlistedPeers } from './unlisted-peers.ts'
 
 /** Starts and stops an orderer of this process, and opens its channels. */
@@ -81,7 +79,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
 
   /** Returns what a migration asks of this orderer, or undefined if it does not serve the channel. */
   takeover(channel: string): TakeoverEndpoint | undefined {
-    return this.host(channel) && this.channelScopes.get(channel)?.find(LocalTakeoverToken)
+    return this.host(channel) && this.find(channel, LocalTakeoverToken)
   }
 
   /** Simulates a crash: the node notifies no other node and writes nothing more to its disk. */
@@ -113,13 +111,15 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       blockStores: scope.get(Tokens.BlockStoreProvider),
       consenter: scope.get(Tokens.Consenter),
       assertOpen: () => scope.assertOpen(),
-      onHalt: (error) => {
-        if (scope !== this.killed) this.onHalt(scope, error)
-      },
+      onHalt: (error) => this.onHalt(scope, error),
     }
     this.current = node
     await this.channels.start(this.components)
     node.markChannelsOpen()
+  }
+
+  protected override onHalt(scope: Scope, error: unknown): void {
+    if (scope !== this.killed) super.onHalt(scope, error)
   }
 
   protected beforeStop(): Promise<void> {
@@ -138,7 +138,6 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
         record,
         unlisted,
         identity: () => this.member.identity,
-        takeover: () => this.takeover(channel),
         adoptClusterKey: (config) => this.adoptClusterKey(config),
         importProblem: async (source, height) => {
           const bridge = parent.get(ProcessContext.Resources).wire?.bridges.get(this.name)
@@ -151,15 +150,13 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
           this.deps.directory.follow(config, this.name)
         },
       })
-    const open = (scope: Scope) => this.serveChannel(parent, scope, channel, components)
-    return this.openRepairing(addScope, open)
+    const open = (scope: Scope) => this.serveChannel(parent, scope, channel)
+    return openRepairing(addScope, open)
   }
 
-  private async serveChannel(parent: Scope, scope: Scope, channel: string, components: OrdererComponents): Promise<void> {
+  private async serveChannel(parent: Scope, scope: Scope, channel: string): Promise<void> {
     try {
-      await this.openChannelScope(scope, channel, [...ORDERER_CHANNEL_INPUTS, ...ORDERER_CHANNEL_PROVIDERS])
-      scope.get(OrderingHostToken).failed.catch(components.onHalt)
-      await scope.add(ORDERER_CHANNEL_SERVING)
+      await this.openChannelScope(scope, channel, ORDERER_CHANNEL)
     } catch (error) {
       // The node was stopped meanwhile, and that stop missed the components that were created since.
       if (this.scope !== parent) await scope.stop().catch(() => {})

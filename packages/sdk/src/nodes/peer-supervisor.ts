@@ -3,46 +3,40 @@ import type { Membership } from '@heddle/api/identity'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { WatchedStateDB } from '@heddle/api/internal/ports/state-support'
 import type { Block } from '@heddle/api/ledger'
 import { Mutex } from '@heddle/api/utilities'
 import type { Container } from '@heddle/core'
 import { Tokens } from '@heddle/core'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import { Context } from '@heddle/core/internal/compose/context'
-import {
-  ChaincodeLoaderToken,
-  ChaincodePreloaderToken,
-  PEER_CHANNEL_PROVIDERS,
-  PEER_PROVIDERS,
-} from '@heddle/core/internal/compose/peer'
+import { ChaincodeLoaderToken, ChaincodePreloaderToken, PEER_PROVIDERS } from '@heddle/core/internal/compose/peer'
 import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import type { Scope } from '@heddle/core/internal/compose/scope'
-import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
+import type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { notRunning } from '@heddle/core/internal/node/errors'
 import { JoinedChannels } from '@heddle/core/internal/node/joined-channels'
 import type { ChaincodePreloader } from '@heddle/core/internal/node/peer/chaincode/chaincode-preloader'
 import { AttemptTurnsToken } from '@heddle/core/internal/node/peer/deaths/block-attempts'
-import { DeathWatchToken } from '@heddle/core/internal/node/peer/deaths/death-watch'
 import { type PeerAdministration, PeerAdministrationToken } from '@heddle/core/internal/node/peer/endorser-options'
 import { LedgerOriginToken } from '@heddle/core/internal/node/peer/open-ledger'
-import { type PeerChannel, PeerChannelToken } from '@heddle/core/internal/node/peer/peer-channel'
+import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { type PeerNode, PeerNodeToken } from '@heddle/core/internal/node/peer/peer-node'
 import type { PeerHost } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
 import type { PublicEndpoint } from '@heddle/core/internal/node/peer-state'
 import type { ChannelStatus, StatusCaller } from '@heddle/core/internal/node/status/channel-status'
-import { PEER_CHANNEL_DEFAULTS, PEER_DEFAULTS } from '../compose/node-defaults.ts'
+import { PEER_DEFAULTS } from '../compose/node-defaults.ts'
+import { openRepairing } from '../features/upkeep/closed-repair.ts'
+import { PEER_NODE_UPKEEP } from '../features/upkeep/providers.ts'
 import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
 import type { HostedService } from './hosted-service.ts'
-import type { NodeDeps } from './node-deps.ts'
+import type { NodeDeps, OtherNodes } from './node-deps.ts'
+import { HostedServicesToken, OtherNodesToken } from './node-deps.ts'
 import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
-import type { OtherNodes } from './peer-serving.ts'
-import { HostedServicesToken, OtherNodesToken, PEER_CHANNEL_INPUTS, PEER_CHANNEL_SERVING } from './peer-serving.ts'
-import { isStateBehind } from './self-restart.ts'
-import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
+import { PEER_CHANNEL } from './peer-serving.ts'
+import { continueInBackground, SnapshotJoins, SnapshotJoinsToken } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps, OtherNodes {
@@ -131,10 +125,9 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     this.administration = {
       localMembership,
       join: (genesis) => this.joinByGenesis(genesis),
-      joinBySnapshot: (folder, options) => this.joinBySnapshot(folder, options),
       startJoinBySnapshot: (folder) => continueInBackground(scope, this.joinBySnapshot(folder, {})),
       status: (channel, caller) => this.status(channel, caller),
-      joining: () => this.snapshotJoins.joining,
+      joiningBy: () => this.snapshotJoins.joining?.folder,
     }
     scope.set(PeerAdministrationToken, this.administration)
     const plugins = scope.get(Context.Plugins).services.filter(({ peers }) => peers?.includes(this.name) ?? true)
@@ -143,8 +136,8 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       scope.assertOpen()
       this.services = plugins.map((plugin) => new HostedService(plugin))
     }
-    scope.set(OtherNodesToken, this.deps).set(HostedServicesToken, this.services)
-    await this.openScope(scope, [...PEER_PROVIDERS, ...PEER_DEFAULTS])
+    scope.set(OtherNodesToken, this.deps).set(HostedServicesToken, this.services).set(SnapshotJoinsToken, this.snapshotJoins)
+    await this.openScope(scope, [...PEER_PROVIDERS, ...PEER_DEFAULTS, ...PEER_NODE_UPKEEP])
     this.localMembership = localMembership
     this.preloader = scope.get(ChaincodePreloaderToken)
     const loader = scope.get(ChaincodeLoaderToken)
@@ -200,19 +193,13 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     const { scope: parent, current } = this
     const record = this.deps.channels.get(channel)
     if (parent === undefined || current === undefined || record === undefined || current.channel(channel) !== undefined) return
-    const origin = this.snapshotJoins.originOf(parent, record)
     const addScope = () =>
       this.addChannelScope(parent, record).set(LedgerOriginToken, {
-        ...origin,
-        attempts: parent.get(DeathWatchToken).of(channel),
+        genesis: record.genesis,
         readJoinBlock: async () => {
           const { consortium, folder } = parent.get(Context.Config)
           if (!consortium || folder === undefined) return undefined
           return (await import('../pki/stored-genesis.ts')).readJoinBlock(folder, channel)
-        },
-        progress: (stage, records) => {
-          this.activity = `${stage} the snapshot of channel ${channel}: ${records} records`
-          origin.progress(stage, records)
         },
         onReplay: (done, height) => {
           this.activity = `replaying channel ${channel}: ${done} of ${height} blocks`
@@ -220,20 +207,12 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
         },
       })
     const open = (scope: Scope) => this.serveChannel(parent, scope, channel)
-    return this.openRepairing(addScope, open)
+    return openRepairing(addScope, open)
   }
 
   private async serveChannel(parent: Scope, scope: Scope, channel: string): Promise<void> {
     try {
-      await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS])
-      const { committer } = scope.get(PeerChannelToken)
-      const state: WatchedStateDB = scope.get(Tokens.StateDB)
-      void state.unusable?.then((error) => committer.halt(error))
-      committer.failed.catch((error: unknown) => {
-        this.onHalt(parent, error)
-        if (this.scope === parent && isStateBehind(error)) this.selfRestart.request('the state database has lost data')
-      })
-      await scope.add(PEER_CHANNEL_SERVING)
+      await this.openChannelScope(scope, channel, PEER_CHANNEL)
     } catch (error) {
       if (this.scope === parent) this.channelScopes.delete(channel)
       // The peer is stopping: its channels must stop before their stores close.

@@ -1,29 +1,27 @@
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { sleep } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
-import { Context } from '@heddle/core/internal/compose/context'
 import type { Scope } from '@heddle/core/internal/compose/scope'
+import type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
 import { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
-import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
 import type { SnapshotReader } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
-import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { JoinedChannels } from '@heddle/core/internal/node/joined-channels'
-import { JOIN_BY_SNAPSHOT_WAIT_MS } from '@heddle/core/internal/node/limits'
-import type { LedgerOrigin } from '@heddle/core/internal/node/peer/open-ledger'
-import { TrustedMsps } from '@heddle/core/internal/node/peer/private-data/trusted-msps'
-import { retainedSnapshot, retainFork, retainSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
+import { retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
 import type {
   JoinBySnapshotOptions,
   LedgerSnapshot,
   SnapshotProgress,
 } from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
-import { progressLog } from '@heddle/core/internal/node/peer/snapshots/progress-log'
+import { JOIN_BY_SNAPSHOT_WAIT_MS } from '@heddle/core/internal/node/peer/snapshots/limits'
 import { openSnapshot } from '../ledger-tools/snapshot-folder.ts'
 
 /** A snapshot that a peer starts a channel's ledger from. */
 interface Offer extends JoinBySnapshotOptions {
   readonly snapshot: SnapshotReader
 }
+
+export const SnapshotJoinsToken = coreToken<SnapshotJoins>('SnapshotJoins')
 
 /** Decides which channels a peer starts from a snapshot, and joins them one at a time. It outlives restarts of the peer. */
 export class SnapshotJoins {
@@ -40,37 +38,14 @@ export class SnapshotJoins {
     this.offers.set(snapshot.info.channel, { ...options, snapshot })
   }
 
-  /**
-   * Returns what a new ledger starts from: an offered snapshot, a configured one, a fork, or the genesis block.
-   *
-   * @param scope the node's
-   */
-  originOf(scope: Scope, { name: channel, genesis }: ChannelRecord): LedgerOrigin {
-    const { clock, logger, disk } = scope.get(Tokens.Environment)
-    const log = progressLog(clock, logger.child({ subsystem: 'snapshot' }))
+  /** Returns the snapshot that is offered for a channel, with a listener for the progress of the join. */
+  offerFor(channel: string): Offer | undefined {
     const offer = this.offers.get(channel)
-    const progress: LedgerOrigin['progress'] = (stage, records) => {
-      scope.assertOpen()
-      const now = { channel, stage, records }
-      if (this.current !== undefined && offer !== undefined) this.current.progress = now
-      log(now)
+    const progress = (now: SnapshotProgress): void => {
+      if (this.current !== undefined) this.current.progress = now
       offer?.progress?.(now)
     }
-    const { snapshots, fork } = scope.get(Context.Config).channels.find(({ name }) => name === channel) ?? {}
-    const folder = snapshots?.[scope.get(Tokens.NodeName)]
-    const fromSnapshot = async () => {
-      const { checkSnapshot } = await import('@heddle/core/internal/node/peer/snapshots/check-snapshot')
-      const snapshot = offer?.snapshot ?? (await openSnapshot(folder!))
-      const expected = { channel, hash: offer?.hash, member: genesis && scope.get(Tokens.Signer).identity }
-      const provider = scope.get(Tokens.IdentityProvider)
-      const config = await checkSnapshot(snapshot, expected, provider, (records) => progress('checking', records))
-      await TrustedMsps.startFrom(disk, config)
-      return retainSnapshot(disk, snapshot, () => progress('copying', 0))
-    }
-    if (offer !== undefined || folder !== undefined) return { genesis, createBase: fromSnapshot, progress }
-    if (fork === undefined || genesis === undefined) return { genesis, progress }
-    const fromFork = async () => retainFork(disk, genesis, await openSnapshot(fork), (records) => progress('writing', records))
-    return { genesis, createBase: fromFork, progress }
+    return offer && { ...offer, progress }
   }
 
   /** Returns the channels that the peer joined by a snapshot at run time. A join that crashed before it stored anything is forgotten. */

@@ -103,7 +103,7 @@ export class BridgeRoutes {
   }
 
   /** Fabric's orderers would take a transaction that then halts this peer. Only that of a member is worth decoding in full. */
-  private async checkEnvelope({ readOnlyReason, config, host }: PeerChannel, envelope: EnvelopeView): Promise<void> {
+  private async checkEnvelope({ interop: { readOnlyReason }, config, host }: PeerChannel, envelope: EnvelopeView): Promise<void> {
     if (readOnlyReason !== undefined) throw new OrderError('ORDER_FORBIDDEN', readOnlyReason)
     const { creator, payload, signature } = envelope
     memberOf(config, creator, 'sender', host.environment.clock.now())

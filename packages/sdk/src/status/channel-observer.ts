@@ -7,12 +7,6 @@ import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Environment } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { ConfigChain } from '@heddle/core/internal/channel/config/config-history'
-import {
-  MAX_REPORTED_NAMES,
-  OBSERVATION_LIFETIME_MS,
-  OBSERVATION_TIMEOUT_MS,
-  STALLED_AFTER_MS,
-} from '@heddle/core/internal/node/limits'
 import type {
   ChannelObservation,
   ChannelStatus,
@@ -22,6 +16,12 @@ import type {
   StatusCaller,
 } from '@heddle/core/internal/node/status/channel-status'
 import { isSilent, namesOf } from '@heddle/core/internal/node/status/channel-status'
+import {
+  MAX_REPORTED_NAMES,
+  OBSERVATION_LIFETIME_MS,
+  OBSERVATION_TIMEOUT_MS,
+  STALLED_AFTER_MS,
+} from '@heddle/core/internal/node/status/limits'
 import { knownDetails, type NodeProgress, silenceReason } from '@heddle/core/internal/node/status/node-progress'
 import { certificateIn } from '../directory/channel-nodes.ts'
 import type { DirectoryNode, NetworkDirectory } from '../directory/network-directory.ts'

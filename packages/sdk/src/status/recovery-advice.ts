@@ -1,7 +1,6 @@
 // The advice for orderers that have lost data or are recovering. A recovery is advised only on evidence of a loss. Silence is none: the
 // silent nodes may be ordering on the other side of a partition, and a recovery that only some orderers start keeps the channel down.
 
-import { MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
 import type { Advice, ChannelNode, ChannelObservation, RemedyStep } from '@heddle/core/internal/node/status/channel-status'
 import {
   credible,
@@ -12,6 +11,7 @@ import {
   orders,
   selfOf,
 } from '@heddle/core/internal/node/status/channel-status'
+import { MAX_REPORTED_NAMES } from '@heddle/core/internal/node/status/limits'
 import { isPlainWord, REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
 import { commandStep, whileStopped } from './remedy-steps.ts'
 

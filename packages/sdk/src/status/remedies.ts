@@ -1,5 +1,4 @@
-import type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
-import type { ChainConflict } from '@heddle/core/internal/flow/order/recovery/recovery-status'
+import type { ChainConflict } from '@heddle/core/internal/extension-points/chain-guard'
 import type {
   Advice,
   ChannelNode,
@@ -18,6 +17,7 @@ import {
   selfOf,
 } from '@heddle/core/internal/node/status/channel-status'
 import { haltedProblem, REFUSALS, REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
+import type { OrderingStatus } from '../features/status/node-status.ts'
 import { consenterStep, lossSteps, lostQuorumAdvice, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
 import { commandStep, describeAdvice, whileStopped } from './remedy-steps.ts'
 

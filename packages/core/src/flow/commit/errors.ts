@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/api'
+import { errorFamily, HeddleError } from '@heddle/api'
 
 /** A failure that prevents a peer from opening or extending the ledger of a channel. */
 export class PeerLedgerError extends errorFamily('PeerLedgerError', {
@@ -33,3 +33,7 @@ export class PeerLedgerError extends errorFamily('PeerLedgerError', {
     meaning: 'The state holds no channel configuration: the genesis block is missing.',
   },
 }) {}
+
+export function isBlockDamage(error: unknown): boolean {
+  return error instanceof HeddleError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
+}

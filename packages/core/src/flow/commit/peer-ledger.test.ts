@@ -29,19 +29,19 @@ interface Stores {
   readonly disk: MemoryDisk
   readonly state: StateDB
   readonly history: HistoryStore
+  readonly onFailure?: (error: Error) => void
 }
 
 const stores = (): Stores => ({ disk: memoryDisk(), state: new MemoryStateDB(), history: new MemoryHistory() })
 const openBlocks = (disk: MemoryDisk): Promise<BlockStore> =>
   BlockFileStore.open({ disk, folder: 'blocks', random: seededRandom(1), logger })
 
-async function open({ disk, state, history }: Stores): Promise<PeerLedger> {
+async function open({ disk, ...given }: Stores): Promise<PeerLedger> {
   const privateStore = new PrivateFileStore(disk, 'private', seededRandom(2))
   return PeerLedger.open({
     channel: CHANNEL,
     blocks: await openBlocks(disk),
-    state,
-    history,
+    ...given,
     privateStore,
     clock: new ManualClock(),
     logger,
@@ -145,15 +145,14 @@ describe('commit', () => {
   })
 
   it('fails when the disk is too full for a write between two blocks', async () => {
-    const given = stores()
+    const given = { ...stores(), onFailure: vi.fn() }
     const ledger = await started(given)
     const full = new Error('IO error: 000003.log: No space left on device')
-    ledger.onFailure = vi.fn()
     vi.spyOn(given.state, 'commit').mockRejectedValueOnce(full)
     const write = { namespace: 'a', key: 'b', value: undefined, metadata: undefined, version: { blockNumber: 0, txNumber: 0 } }
     // biome-ignore lint/complexity/useLiteralKeys: only reconciliation and erasure call it
     await expect(ledger['amend']([write])).rejects.toBe(full)
-    expect(ledger.onFailure).toHaveBeenCalledWith(full)
+    expect(given.onFailure).toHaveBeenCalledWith(full)
     await expect(add(ledger, transaction(put('a', '1')))).rejects.toBe(full)
   })
 

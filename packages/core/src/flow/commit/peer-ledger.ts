@@ -14,21 +14,19 @@ import { Mutex } from '@heddle/api/utilities'
 import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
+import type { CommitGuard } from '../../extension-points/commit-guard.ts'
+import { NO_COMMIT_GUARD } from '../../extension-points/commit-guard.ts'
+import type { LedgerBase, SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { PrivateLedger } from '../private-data/private-ledger.ts'
 import { salvagingStore } from '../private-data/salvaging-store.ts'
-import { isBlockDamage } from '../scrub/errors.ts'
-import { SnapshotError } from '../snapshot/errors.ts'
-import type { SnapshotInfo } from '../snapshot/format.ts'
-import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
-import type { SnapshotContent } from '../snapshot/snapshot-writer.ts'
 import type { ValidationContext } from '../validate/block-validation.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import { replay } from '../validate/replay.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashIn, commitHashMetadata } from './commit-hash.ts'
 import { contentHash } from './content-hash.ts'
-import { PeerLedgerError } from './errors.ts'
-import { endsWith, hasAllWrites, historyWrites, keyHistory } from './key-history.ts'
+import { isBlockDamage, PeerLedgerError } from './errors.ts'
+import { endsWith, historyWrites, keyHistory } from './key-history.ts'
 import { StateWriter } from './state-writer.ts'
 
 /** The open stores of a ledger. */
@@ -44,20 +42,13 @@ export interface PeerLedgerDeps {
   readonly privateStore: PrivateDataStore
   readonly clock: Clock
   readonly logger: Logger
-  /** The snapshot that stands in for the first blocks, on a peer that joined by it or pruned them. */
-  readonly base?: SnapshotReader | undefined
-  /** Called with the number of keys imported from `base` so far. It may throw to abort. */
-  readonly onImport?: ((keys: number) => void) | undefined
+  /** What stands in for the first blocks, on a peer that joined by a snapshot or pruned them. */
+  readonly base?: LedgerBase | undefined
   /** Called before each block that is replayed into the state or the history, with its number and the height of the chain. */
   readonly onReplay?: ((block: number, height: number) => void) | undefined
-  /** Watches the replay for a block that kills the process. The ledger opens at the height before `fatalBlock`, even if that is stored. */
-  readonly attempts?:
-    | {
-        readonly fatalBlock: number | undefined
-        isNeeded(block: number): boolean
-        run(block: number, work: () => Promise<void>): Promise<void>
-      }
-    | undefined
+  readonly guard?: CommitGuard
+  /** Called when a write between two blocks has failed, after which the ledger accepts no further blocks. */
+  readonly onFailure?: (error: Error) => void
 }
 
 /** The fields of a validated block that a commit needs. */
@@ -65,14 +56,6 @@ export interface CommittableBlock {
   readonly block: Block
   readonly flags: Uint8Array
   readonly updates: UpdateBatch
-}
-
-/** A ledger at the end of a block. */
-export interface LedgerView {
-  readonly content: SnapshotContent
-  /** Whether it stays the same while blocks are committed. */
-  readonly isLasting: boolean
-  release(): Promise<void>
 }
 
 /** The number of blocks between progress logs during recovery. */
@@ -95,14 +78,13 @@ export class PeerLedger {
   readonly state: StateDB
   /** @internal */
   readonly privateData: PrivateLedger
-  /** @internal Called when a write between two blocks has failed, after which the ledger accepts no further blocks. */
-  onFailure: ((error: Error) => void) | undefined
+  private readonly onFailure: PeerLedgerDeps['onFailure']
   private readonly historyStore: HistoryStore | undefined
   private readonly logger: Logger
   private readonly stateWriter: StateWriter
   /** Keeps the commits of blocks and the amendments of private data apart. */
   private readonly stateMutex = new Mutex()
-  private baseInfo: SnapshotInfo | undefined
+  private currentBase: LedgerBase | undefined
   private hash: Uint8Array = NONE
   private next = 0
   private committing = false
@@ -114,6 +96,7 @@ export class PeerLedger {
     this.state = parts.state
     this.historyStore = parts.history
     this.logger = parts.logger
+    this.onFailure = parts.onFailure
     this.privateData = new PrivateLedger({
       store: parts.privateStore,
       state: parts.state,
@@ -151,7 +134,12 @@ export class PeerLedger {
 
   /** The snapshot that stands in for the first blocks, if any. */
   get base(): SnapshotInfo | undefined {
-    return this.baseInfo
+    return this.currentBase?.info
+  }
+
+  /** @internal */
+  get baseContent(): LedgerBase | undefined {
+    return this.currentBase
   }
 
   /** The commit hash of the last block; empty after the genesis block, which has none. */
@@ -227,21 +215,6 @@ export class PeerLedger {
     return (await this.historyStore?.writes(namespace, key, 1, transaction))?.[0]
   }
 
-  /** Checks the checksums of the state and the history, in steps. @internal */
-  async *verify(): AsyncIterable<void> {
-    for (const store of [this.state, this.historyStore]) yield* store?.verify?.() ?? []
-  }
-
-  /** @internal */
-  get historyDamage(): string | undefined {
-    return this.historyStore?.damage
-  }
-
-  /** Whether the history has every write of a committed block. @internal */
-  async hasHistoryOf(block: Block): Promise<boolean> {
-    return this.historyStore === undefined || hasAllWrites(this.historyStore, block)
-  }
-
   /** Yields the modifications of a key, by default newest first; nothing if history is disabled. */
   history(namespace: string, key: string, options?: HistoryOptions): AsyncIterable<HistoryEntry> {
     return this.historyStore === undefined ? nothing() : keyHistory(this.historyStore, this.blocks, namespace, key, options)
@@ -262,47 +235,10 @@ export class PeerLedger {
     return contentHash(this.state)
   }
 
-  /** Returns the content of a snapshot of the last block. No commit may be in flight. @internal */
-  async view(): Promise<LedgerView> {
-    const { channel, blocks, state, next: height } = this
-    assertSupportsSnapshots(blocks)
-    const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
-    const last = await blocks.get(height - 1)
-    const end = last && {
-      block: last.number,
-      blockHash: hex(last.hash()),
-      previousBlockHash: hex(last.header.previousHash),
-      commitHash: hex(this.hash),
-    }
-    const snapshot = await state.snapshot()
-    const isLasting = snapshot.allEntries !== undefined
-    if (!isLasting) await snapshot.release()
-    const resumeErasure = this.privateData.holdErasure()
-    return {
-      content: {
-        ...(end ?? this.baseInfo!),
-        channel,
-        entries: snapshot.allEntries?.() ?? state.entries(),
-        transactionIds: () => blocks.transactionIds!(height),
-      },
-      isLasting,
-      async release() {
-        resumeErasure()
-        if (isLasting) await snapshot.release()
-      },
-    }
-  }
-
-  /** Frees the history of the blocks that the ledger no longer has. @internal */
-  async pruneHistory(signal: AbortSignal): Promise<void> {
-    if (this.first > 0) await this.historyStore?.prune?.(this.first, signal)
-  }
-
-  /** Makes a retained snapshot stand in for the blocks below its own. No commit may be in flight. */
-  async startAfter(base: SnapshotReader): Promise<void> {
+  /** Makes a base stand in for the blocks below its own. No commit may be in flight. */
+  async startAfter(base: LedgerBase): Promise<void> {
     const { blocks } = this
     const { block, blockHash, previousBlockHash } = base.info
-    assertSupportsSnapshots(blocks)
     // A peer that pruned keeps the snapshot's own block, so that clients can always fetch the newest block and find the config.
     // Damage to that block must not keep a ledger closed that starts there already.
     const own =
@@ -318,18 +254,17 @@ export class PeerLedger {
             configBlock: own === null ? undefined : await blocks.get(lastConfigOf(own)),
           }
     await blocks.startAt!(start, () => base.transactionIds())
-    this.baseInfo = base.info
+    this.currentBase = base
   }
 
   /** Brings the block store and the state up to the base snapshot. */
-  private async restore(base: SnapshotReader, { onImport, privateStore }: PeerLedgerDeps): Promise<void> {
+  private async restore(base: LedgerBase, { privateStore }: PeerLedgerDeps): Promise<void> {
     await this.startAfter(base)
     const { block, blockHash } = base.info
     const saved = (await this.state.savePoint())?.blockNumber ?? -1
     if (saved > block || Buffer.from(blockHash, 'hex').equals((await this.stateWriter.lastHash()) ?? NONE)) return
     this.logger.info({ block }, 'importing the state from the snapshot')
-    const { restoreState } = await import('../snapshot/restore-state.ts')
-    await restoreState(base, this.state, onImport, privateStore)
+    await base.restore(this.state, privateStore)
   }
 
   /** Commits state and history concurrently. Recovery rolls forward whichever a crash left behind. */
@@ -359,11 +294,11 @@ export class PeerLedger {
     return this.stateMutex.run(() => this.stateWriter.commit(block, updates))
   }
 
-  private async recover({ channel, node, onReplay, attempts }: PeerLedgerDeps): Promise<void> {
+  private async recover({ channel, node, onReplay, guard = NO_COMMIT_GUARD }: PeerLedgerDeps): Promise<void> {
     const label = node === undefined ? `channel ${channel}` : `channel ${channel} of ${node}`
     const { blocks, state, historyStore } = this
     const height = blocks.height
-    if (this.first > 0 && this.baseInfo === undefined) {
+    if (this.first > 0 && this.base === undefined) {
       const message = `${label}: the chain starts at block ${this.first}, but the snapshot of the earlier blocks is missing`
       throw new PeerLedgerError('PEER_LEDGER_NO_SNAPSHOT', message, { first: this.first })
     }
@@ -385,7 +320,7 @@ export class PeerLedger {
       throw new PeerLedgerError('PEER_LEDGER_STATE_FOREIGN', message, { block: historyFrom - 1, store: 'history' })
     }
     const from = Math.min(stateFrom, historyFrom)
-    const fatal = attempts?.fatalBlock ?? -1
+    const fatal = guard.fatalBlock ?? -1
     const end = fatal >= from && fatal < height ? fatal : height
     const last = end === 0 ? undefined : await blocks.get(end - 1)
     if (last !== undefined) checkValidated(last, label)
@@ -399,11 +334,11 @@ export class PeerLedger {
         if (block.number >= stateFrom) await this.stateWriter.commit(block, await replay(block, state))
         if (block.number >= historyFrom) await historyStore?.commit(block.number, await inSlices(historyWrites(block)))
       }
-      await (attempts?.isNeeded(block.number) === true ? attempts.run(block.number, apply) : apply())
+      await (guard.isNeeded(block.number) ? guard.run(block.number, apply) : apply())
       if ((block.number + 1) % PROGRESS_INTERVAL_BLOCKS === 0)
         this.logger.info({ block: block.number, height }, 'recovery in progress')
     }
-    this.hash = last === undefined ? Buffer.from(this.baseInfo?.commitHash ?? '', 'hex') : commitHashIn(last)
+    this.hash = last === undefined ? Buffer.from(this.base?.commitHash ?? '', 'hex') : commitHashIn(last)
     this.next = end
   }
 }
@@ -417,12 +352,6 @@ function checkValidated(block: Block, label: string): void {
   if (block.number === 0 || codes === block.data.length) return
   const message = `${label}: block ${block.number} has ${block.data.length} transactions and ${codes} validation codes, like the blocks of an ordering node; move the peer's folder for the channel aside so that it fetches the chain again`
   throw new PeerLedgerError('PEER_LEDGER_NOT_VALIDATED', message, { block: block.number })
-}
-
-/** @throws SnapshotError SNAPSHOT_UNSUPPORTED */
-export function assertSupportsSnapshots(blocks: BlockStore): void {
-  if (blocks.startAt === undefined || blocks.transactionIds === undefined)
-    throw new SnapshotError('SNAPSHOT_UNSUPPORTED', "the peer's block store plugin does not support snapshots")
 }
 
 async function* nothing(): AsyncIterable<never> {}

@@ -5,8 +5,8 @@ import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
 import type { Height, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import type { TrustedMember } from '../private-data/collections.ts'
-import type { SnapshotInfo } from '../snapshot/format.ts'
 
 /** The subset of ChannelConfig that endorsement needs. Each configuration is a distinct object, which caches use as a key. */
 export interface EndorserChannelConfig {

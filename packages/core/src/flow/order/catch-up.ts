@@ -12,6 +12,7 @@ import {
   CATCH_UP_SOURCE_TIMEOUT_MS,
   RECOVERY_PROBE_TIMEOUT_MS,
 } from '@heddle/api/internal/ordering/limits'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { Block } from '@heddle/api/ledger'
 import { DecodeError, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import type { Tip } from '@heddle/api/ordering-service'
@@ -307,3 +308,5 @@ export async function* fetchBlocks(
   for await (const bytes of transport.stream({ to: member, service: 'deliver', channel }, request, signal, undefined, onProgress))
     yield Block.decode(bytes)
 }
+
+export const CatchUpToken = coreToken<CatchUp>('CatchUp')

@@ -4,21 +4,23 @@ import { extractConfigUpdate } from '@heddle/api/internal/channel/config-envelop
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { ConfigUpdate, ConfigUpdateEnvelope, HeaderType, MSPRoleType } from '@heddle/api/model'
 import type { ConfigSubmission, Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock, Random } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
-import { pluginCapabilities } from '../../channel/config/capabilities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { admitConfigUpdate, checkNotStale } from '../../channel/update/admit-update.ts'
 import { type AppliedUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { isForced } from '../../channel/update/force.ts'
 import { MAX_UPDATE_FRAMING_BYTES } from '../../channel/update/limits.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
+import type { ConfigReview } from '../../extension-points/config-review.ts'
+import type { MigrationSupport } from '../../extension-points/migration-support.ts'
 import { checked, type IngressFilters } from './ingress-filters.ts'
-import { type MigrationSupport, withinEpoch } from './migration/epoch.ts'
+import { withinEpoch } from './migration/epoch.ts'
 
 const NONCE_BYTES = 24
 
@@ -28,18 +30,17 @@ export interface ConfigProcessorDeps {
   readonly provider: IdentityProvider
   readonly filters: IngressFilters
   readonly consenter: Consenter
-  readonly migration?: MigrationSupport
+  readonly migration: MigrationSupport
   readonly clock: Clock
   readonly random: Random
   /** Returns the current configuration. */
   readonly config: () => ChannelConfig
   /** See `checkQuorumRemains`. */
   readonly checkQuorum: (current: ChannelConfig, next: ChannelConfig) => Promise<void>
-  /** Returns how this orderer's chain differs from that of the other nodes, with the remedy, if it does. */
-  readonly divergence: () => Promise<string | undefined>
-  /** Returns why the channel's nodes are not ready for a plugin's capability, with the remedy, if they are not. */
-  readonly capabilityProblem: (capability: string, isForced: boolean) => Promise<string | undefined>
+  readonly review: ConfigReview
 }
+
+export const ConfigProcessorToken = coreToken<ConfigProcessor>('ConfigProcessor')
 
 /** Converts config updates into CONFIG envelopes for ordering, and recomputes them when the configuration has changed. */
 export class ConfigProcessor {
@@ -65,46 +66,10 @@ export class ConfigProcessor {
   /** Returns the submission for a CONFIG_UPDATE envelope that a client has broadcast. */
   async propose(update: EnvelopeView): Promise<ConfigSubmission> {
     return this.compute(update, async (current, next) => {
-      const isChecked = !isForcedIn(update)
-      await this.checkNewCapabilities(current, next, !isChecked)
-      if (next.ordering.maintenance && isChecked) await this.checkAgreement()
-      if (current.ordering.consensusType !== next.ordering.consensusType) await this.checkHandover(current, next)
-      else if (isChecked) await this.deps.checkQuorum(current, next)
-    })
-  }
-
-  /** A node of Heddle halts at a capability that it does not know, and one of Fabric crashes. No later update could help either. */
-  private async checkNewCapabilities(current: ChannelConfig, next: ChannelConfig, isForced: boolean): Promise<void> {
-    for (const capability of pluginCapabilities(next.capabilities.channel)) {
-      if (current.capabilities.channel.has(capability)) continue
-      const problem = await this.deps.capabilityProblem(capability, isForced)
-      if (problem === undefined) continue
-      const message = `the capability ${capability} cannot be added: ${problem}`
-      throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_FORBIDDEN', capability })
-    }
-  }
-
-  /** A migration on a chain that is then set aside would retire the plugin that the surviving chain needs. */
-  private async checkAgreement(): Promise<void> {
-    const divergence = await this.deps.divergence()
-    if (divergence === undefined) return
-    throw new OrderError('ORDER_CONFIG_REFUSED', `the channel has forked, so repair it first: ${divergence}`, {
-      reason: 'ORDER_CHAIN_DIVERGED',
-    })
-  }
-
-  /**
-   * Rejects a change of consensus type unless the next plugin can take over. The answer depends on the orderers' local state, so the
-   * rule applies at ingress only, and never to what another orderer proposes or a log replays.
-   */
-  private async checkHandover(current: ChannelConfig, next: ChannelConfig): Promise<void> {
-    const { migration } = this.deps
-    const [from, to] = [current.ordering.consensusType, next.ordering.consensusType]
-    if (migration !== undefined) return migration.checkTakeover(next)
-    throw new OrderError('ORDER_CONFIG_REFUSED', `this orderer has no plugin for the consensus type ${to}`, {
-      reason: 'CONFIG_UPDATE_FORBIDDEN',
-      from,
-      to,
+      const isForced = isForcedIn(update)
+      await this.deps.review(current, next, isForced)
+      if (current.ordering.consensusType !== next.ordering.consensusType) await this.deps.migration.checkTakeover(next)
+      else if (!isForced) await this.deps.checkQuorum(current, next)
     })
   }
 

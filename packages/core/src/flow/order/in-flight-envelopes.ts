@@ -1,5 +1,6 @@
 import { DEFAULT_WAIT_LIMIT_MS } from '@heddle/api/internal/ordering/limits'
 import { queueWeight } from '@heddle/api/internal/ordering/submission'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
@@ -228,3 +229,5 @@ export class InFlightEnvelopes {
     })
   }
 }
+
+export const InFlightEnvelopesToken = coreToken<InFlightEnvelopes>('InFlightEnvelopes')

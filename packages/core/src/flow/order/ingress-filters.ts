@@ -3,6 +3,7 @@ import type { PublicKey, SignatureVerifier } from '@heddle/api/identity'
 import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from '@heddle/api/internal/ordering/limits'
 import { costRefusal, envelopeSize } from '@heddle/api/internal/ordering/submission'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { EnvelopeView } from '@heddle/api/ledger'
 import { DecodeError, HeaderType, transactionId } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
@@ -379,3 +380,5 @@ function writersPolicy(config: ChannelConfig): string {
 export function checked(check: (done: SignatureCheck['done']) => void): Promise<void> {
   return new Promise((resolve, reject) => check((error) => (error === undefined ? resolve() : reject(error))))
 }
+
+export const IngressFiltersToken = coreToken<IngressFilters>('IngressFilters')

@@ -3,6 +3,7 @@ import type { BlockStore } from '@heddle/api/block-store'
 import type { Signer } from '@heddle/api/identity'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { handled } from '@heddle/api/internal/concurrency/handled'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block, EnvelopeView } from '@heddle/api/ledger'
 import { blockHeaderBytes, isWellFormedBlockEntry, SignatureHeader, sha256 } from '@heddle/api/model'
 import type { Batch, BatchDigest, BlockDraft, Decided, Decision, Tip } from '@heddle/api/ordering-service'
@@ -43,6 +44,8 @@ export interface OrderedChainEvents {
   configured(next: ChannelConfig): void
   halted(error: Error): void
 }
+
+export const OrderedChainToken = coreToken<OrderedChain>('OrderedChain')
 
 /**
  * The chain of one channel on one orderer, and the only writer of its block store. A consensus decision updates the tip

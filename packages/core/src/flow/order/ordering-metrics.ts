@@ -1,3 +1,4 @@
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/ledger'
 import type { Counter, Environment, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
@@ -70,3 +71,5 @@ export class OrderingMetrics {
     this.metrics.counter('heddle_order_refused_total', help, { channel: this.channel, code }).add()
   }
 }
+
+export const OrderingMetricsToken = coreToken<OrderingMetrics>('OrderingMetrics')

@@ -24,14 +24,13 @@ import type {
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment } from '@heddle/api/utilities'
 import type { CatchUp } from './catch-up.ts'
-import type { ChannelRecovery } from './recovery/channel-recovery.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
 
 export interface PluginHostDeps extends VerifyBatchDeps {
   readonly channel: string
   readonly load: OrderingLoad
   readonly catchUp: CatchUp
-  readonly recovery: ChannelRecovery
+  readonly recovery: Recovery
   readonly environment: Environment
   readonly members: () => readonly string[]
   readonly identityOf: (member: string) => Uint8Array | undefined
@@ -196,5 +195,23 @@ export class PluginHost implements ChannelHost {
 
   halt(reason: Error): void {
     this.deps.chain.halt(reason)
+  }
+}
+
+/** Returns the load of a channel as its plugin sees it. */
+export function orderingLoad(
+  { chain, inFlight }: Pick<PluginHostDeps, 'chain' | 'inFlight'>,
+  broadcasts: () => { readonly inIngress: number } | undefined,
+): OrderingLoad {
+  return {
+    get ingress() {
+      return broadcasts()?.inIngress ?? 0
+    },
+    get inFlight() {
+      return inFlight.count
+    },
+    get blocks() {
+      return chain.waiting
+    },
   }
 }

@@ -27,6 +27,7 @@ function accepts(down: readonly string[], revoked: readonly string[]): Promise<b
     members: () => NODES,
     identityOf: () => undefined,
     capabilitiesOf: () => ({ nodes: {} }),
+    migration: { runs: () => true },
   } as never
   return checkQuorumRemains(deps, configRevoking([]), configRevoking(revoked)).then(
     () => true,

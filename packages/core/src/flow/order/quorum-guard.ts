@@ -9,8 +9,8 @@ import type { Environment } from '@heddle/api/utilities'
 import { canSignBlocks } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
+import type { MigrationSupport } from '../../extension-points/migration-support.ts'
 import { fetchBlocks } from './catch-up.ts'
-import type { MigrationSupport } from './migration/epoch.ts'
 
 export interface QuorumGuardDeps {
   readonly environment: Environment
@@ -19,7 +19,7 @@ export interface QuorumGuardDeps {
   readonly members: () => readonly string[]
   readonly identityOf: (node: string) => Uint8Array | undefined
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
-  readonly migration?: Pick<MigrationSupport, 'runs'>
+  readonly migration: Pick<MigrationSupport, 'runs'>
 }
 
 /** The consenters of a configuration. */
@@ -41,7 +41,7 @@ interface Voters {
 export async function checkQuorumRemains(deps: QuorumGuardDeps, current: ChannelConfig, next: ChannelConfig): Promise<void> {
   const capabilities = deps.capabilitiesOf?.(current.ordering.consensusType)
   // An orderer that does not run the plugin orders no update, so the client turns to another.
-  if (capabilities === undefined || deps.migration?.runs(current.ordering.consensusType) === false) return
+  if (capabilities === undefined || !deps.migration.runs(current.ordering.consensusType)) return
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
   const keeps = (list: 'nodes' | 'signers'): boolean => before[list].every((node) => after[list].includes(node))
   if (after.quorum <= before.quorum && keeps('nodes') && keeps('signers')) return

@@ -13,11 +13,8 @@ import {
   type CollectionName,
   collectionsWith,
   distinctWrites,
-  EXPIRE,
-  eraseEntry,
   INDEX_NAMESPACE,
   indexDelete,
-  indexPut,
   keysNamespace,
   missingEntry,
   scanIndex,
@@ -180,77 +177,23 @@ export class PrivateLedger {
     return counts
   }
 
-  /**
-   * Checks the private data of a committed block. What the store has lost is put back from the state, or recorded as missing.
-   *
-   * @returns whether anything was lost
-   * @throws ScrubError SCRUB_STORE_DAMAGED
-   */
-  audit(block: Block): Promise<boolean> {
-    const { store, state, amend } = this.deps
-    return this.mutex.run(async () => {
-      const held = new BlockWrites(await store.get(block.number))
-      const sets = hashedWriteSets(block).filter(({ isValid }) => isValid)
-      if (sets.length === 0) return false
-      const { auditBlock } = await import('./private-audit.ts')
-      const view = await state.snapshot()
-      const lost = await auditBlock(view, view.height!.blockNumber, block.number, sets, held).finally(() => view.release())
-      if (lost.length === 0) return false
-      // A purge since the view was taken is erased only after this, because erasure needs the mutex.
-      for (const { ref, write } of lost) if (write !== undefined) held.add(ref, [[ref.keyHash, write]])
-      await store.put(block.number, held.encode())
-      const missing = lost.flatMap(({ ref, hash, write }) =>
-        write === undefined ? indexPut(missingEntry.key(ref), ref, hash) : [],
-      )
-      await amend(async () => inSlices(distinctWrites(missing)))
-      return true
+  /** Runs a task that may change the stored write sets of committed blocks. Neither erasure nor reconciliation does so meanwhile. */
+  exclusively<T>(task: (stores: Pick<PrivateLedgerDeps, 'store' | 'state' | 'amend'>) => Promise<T>): Promise<T> {
+    return this.mutex.run(() => task(this.deps))
+  }
+
+  /** Commits entries of the index, and schedules the erasure that they ask for. */
+  async addEntries(writes: readonly StateWrite[]): Promise<void> {
+    await this.deps.amend(async () => {
+      this.eraser.note(writes)
+      return inSlices(distinctWrites(writes))
     })
+    this.eraser.schedule()
   }
 
-  /** Makes sure that erasure reaches every stored write. Yields for each block whether the state had lost an entry for that. */
-  async *auditErasure(): AsyncIterable<boolean> {
-    const { store, state, amend, height } = this.deps
-    const { auditStored } = await import('./private-audit.ts')
-    const end = height()
-    for (const number of (await store.blockNumbers()).filter((each) => each < end)) {
-      yield await this.mutex.run(async () => {
-        const sets = await store.get(number)
-        const view = await state.snapshot()
-        const { lost, due } = await auditStored(view, view.height!.blockNumber, number, sets).finally(() => view.release())
-        const writes = [...lost, ...due.map((ref) => indexPut(eraseEntry.key(number, ref), ref, EXPIRE))]
-        if (writes.length === 0) return false
-        await amend(async () => {
-          this.eraser.note(writes)
-          return inSlices(distinctWrites(writes))
-        })
-        this.eraser.schedule()
-        return lost.length > 0
-      })
-    }
-  }
-
-  /** See `PrivateDataStore.auditSalvaged`. */
-  async auditSalvaged(audit: (first: number, last: number) => Promise<boolean>): Promise<void> {
-    await this.deps.store.auditSalvaged?.(audit)
-  }
-
-  /** Like `audit`, for the current values of some keys whose blocks are pruned. A rebuild of the state needs them in the store. */
-  auditPruned(name: CollectionName, keys: readonly string[], lastPruned: number): Promise<boolean> {
-    const { store, state } = this.deps
-    return this.mutex.run(async () => {
-      const { prunedWrites } = await import('./private-audit.ts')
-      const view = await state.snapshot()
-      const writes = await prunedWrites(view, name, keys, lastPruned).finally(() => view.release())
-      let isLost = false
-      for (const [blockNumber, ofBlock] of Map.groupBy(writes, ({ ref }) => ref.blockNumber)) {
-        const held = new BlockWrites(await store.get(blockNumber))
-        const lost = ofBlock.filter(({ ref }) => held.get(ref)?.has(ref.keyHash) !== true)
-        for (const { ref, write } of lost) held.add(ref, [[ref.keyHash, write]])
-        if (lost.length > 0) await store.put(blockNumber, held.encode())
-        isLost ||= lost.length > 0
-      }
-      return isLost
-    })
+  /** For reading. A change needs `exclusively`. */
+  get store(): PrivateLedgerDeps['store'] {
+    return this.deps.store
   }
 
   private async obtain(

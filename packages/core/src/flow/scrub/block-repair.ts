@@ -6,8 +6,9 @@ import type { Block } from '@heddle/api/ledger'
 import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { isBlockDamage } from '../commit/errors.ts'
 import { type BlockFetchDeps, fetchRange } from './block-fetch.ts'
-import { describeBlocks, isBlockDamage, notRepaired } from './errors.ts'
+import { describeBlocks, notRepaired } from './errors.ts'
 import type { PeerResults } from './peer-results.ts'
 
 export interface BlockRepairDeps extends BlockFetchDeps {

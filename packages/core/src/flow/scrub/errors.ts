@@ -1,4 +1,5 @@
-import { errorFamily, HeddleError } from '@heddle/api'
+import { errorFamily, type HeddleError } from '@heddle/api'
+import type { DerivedStore } from '../../extension-points/store-guard.ts'
 import { PeerLedgerError } from '../commit/errors.ts'
 
 /** What a scrub has found, or has failed to repair. */
@@ -20,9 +21,6 @@ export class ScrubError extends errorFamily('ScrubError', {
   },
 }) {}
 
-/** The stores that can be rebuilt from the blocks. */
-export type DerivedStore = 'state' | 'history' | 'index'
-
 const STORES_BY_CODE: Partial<Record<string, DerivedStore>> = {
   STATE_DB_CORRUPT: 'state',
   HISTORY_CORRUPT: 'history',
@@ -40,10 +38,6 @@ export function damagedStore(error: unknown): DerivedStore | undefined {
   if (error instanceof ScrubError || (error instanceof PeerLedgerError && data?.store !== undefined))
     return data?.store as DerivedStore | undefined
   return STORES_BY_CODE[code ?? ''] ?? damagedStore(error.cause)
-}
-
-export function isBlockDamage(error: unknown): boolean {
-  return error instanceof HeddleError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
 }
 
 /** Names a range of blocks, with the verb that fits it. */

@@ -1,12 +1,14 @@
 import type { IdentityProvider } from '@heddle/api'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
 import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
+import type { HistoryStore } from '@heddle/api/internal/ports/history'
 import { type Block, validationCodeName } from '@heddle/api/ledger'
 import { messageOf } from '@heddle/api/utilities'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { commitHashIn } from '../commit/commit-hash.ts'
+import { hasAllWrites } from '../commit/key-history.ts'
 import type { PeerLedger } from '../commit/peer-ledger.ts'
 import { SnapshotError } from '../snapshot/errors.ts'
-import type { SnapshotInfo } from '../snapshot/format.ts'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
 import { snapshotHash } from '../snapshot/snapshot-writer.ts'
 import { replay } from '../validate/replay.ts'
@@ -15,6 +17,7 @@ import { checkPrunedIds, hasUsedId } from './check-index.ts'
 import { replayCheckingReads } from './check-reads.ts'
 import { checkValuesExist, comparePage, compareValues, isHashes, keyDamaged } from './compare-states.ts'
 import { ScrubError, storeDamaged } from './errors.ts'
+import { repairErasure, repairPrivateData, repairPrunedValues } from './private-repair.ts'
 import { ReferenceState, type ScratchState } from './reference-state.ts'
 import type { ScrubRecord } from './scrub-record.ts'
 import type { LedgerScrub, Scrubber, ScrubStatus } from './scrubber.ts'
@@ -27,6 +30,7 @@ type Progress = NonNullable<ScrubStatus['progress']>
 
 export interface PeerScrubDeps {
   readonly ledger: PeerLedger
+  readonly history: HistoryStore
   readonly found: BlockRepairDeps['found']
   readonly provider: IdentityProvider
   readonly record: ScrubRecord
@@ -75,8 +79,9 @@ export class PeerScrub implements LedgerScrub {
   async poll(): Promise<void> {
     const { ledger, record, found } = this.deps
     if (ledger.state.damage !== undefined) throw storeDamaged('state', ledger.state.damage)
-    if (ledger.historyDamage !== undefined) throw storeDamaged('history', ledger.historyDamage)
-    await ledger.privateData.auditSalvaged(async (first, last) => {
+    const { damage } = this.deps.history
+    if (damage !== undefined) throw storeDamaged('history', damage)
+    await ledger.privateData.store.auditSalvaged?.(async (first, last) => {
       const [pruned, damaged] = [ledger.base?.block ?? -1, ledger.blocks.damage?.block ?? -1]
       if (first <= damaged && damaged <= last) return false
       await found(`the private data of blocks ${first} to ${last} was damaged; what is lost is fetched from other members`)
@@ -93,10 +98,11 @@ export class PeerScrub implements LedgerScrub {
 
   async *check(scrubber: Scrubber): AsyncIterable<Progress> {
     const { ledger, record, scratch } = this.deps
-    for await (const _ of ledger.verify()) yield { stage: 'blocks', block: ledger.height }
+    for (const store of [ledger.state, this.deps.history])
+      for await (const _ of store.verify?.() ?? []) yield { stage: 'blocks', block: ledger.height }
     if ((record.data.position?.stage ?? 'blocks') === 'blocks') {
       await scratch.remove()
-      for await (const isLost of ledger.privateData.auditErasure()) {
+      for await (const isLost of repairErasure(ledger)) {
         if (isLost) await this.deps.found('the state had lost the entries by which erasure finds some private data')
         yield { stage: 'blocks', block: ledger.height }
       }
@@ -259,7 +265,7 @@ export class PeerScrub implements LedgerScrub {
       if (!validates) throw storeDamaged('state', `block ${number} has other results than its transactions give`)
       throw new ScrubError('SCRUB_VERDICT_CHANGED', changedVerdict(block, changed, outcome), { block: number })
     }
-    if (!(await ledger.hasHistoryOf(block)) && number >= ledger.first)
+    if (!(await hasAllWrites(this.deps.history, block)) && number >= ledger.first)
       throw storeDamaged('history', `it lacks a write of block ${number}`)
     if (await this.checkPrivateData(block))
       await this.deps.found(`private data of block ${number} was lost; it is fetched from other members`)
@@ -267,14 +273,14 @@ export class PeerScrub implements LedgerScrub {
   }
 
   private async checkPruned(hashes: string, keys: readonly string[]): Promise<void> {
-    const { base, privateData } = this.deps.ledger
+    const { base } = this.deps.ledger
     const [namespace, collection] = hashes.split('\u0000') as [string, string]
-    if (base !== undefined && (await privateData.auditPruned({ namespace, collection }, keys, base.block)))
+    if (base !== undefined && (await repairPrunedValues(this.deps.ledger, { namespace, collection }, keys, base.block)))
       await this.deps.found(`private data of pruned blocks was lost in collection ${collection}, and taken from the state`)
   }
 
   private async checkPrivateData(block: Block): Promise<boolean> {
-    const isLost = await this.deps.ledger.privateData.audit(block)
+    const isLost = await repairPrivateData(this.deps.ledger, block)
     if (isLost) this.deps.reconcile()
     return isLost
   }

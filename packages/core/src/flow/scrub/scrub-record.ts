@@ -1,7 +1,7 @@
 import { readCheckedJson, writeCheckedJson } from '@heddle/api/internal/files/checked-json'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import { type Disk, type Logger, Mutex } from '@heddle/api/utilities'
-import type { DerivedStore } from './errors.ts'
+import type { DerivedStore } from '../../extension-points/store-guard.ts'
 
 /** A pass lists this many findings. */
 const MAX_FINDINGS = 20

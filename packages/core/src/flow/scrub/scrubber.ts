@@ -2,9 +2,10 @@ import { keepAlive } from '@heddle/api/internal/concurrency/keep-alive'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import type { Block } from '@heddle/api/ledger'
 import { backoffDelay, type Metrics, messageOf, sleep } from '@heddle/api/utilities'
+import { isBlockDamage } from '../commit/errors.ts'
 import { BlockRepair, type BlockRepairDeps, intactBlock } from './block-repair.ts'
 import { checkIndex } from './check-index.ts'
-import { damagedStore, isBlockDamage, ScrubError, storeDamaged } from './errors.ts'
+import { damagedStore, ScrubError, storeDamaged } from './errors.ts'
 import type { ScrubRecord } from './scrub-record.ts'
 
 /** How often an idle scrubber looks for damage that a read has found. */

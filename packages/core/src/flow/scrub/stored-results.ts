@@ -2,8 +2,8 @@
 
 import { Block } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { commitHash, commitHashIn } from '../commit/commit-hash.ts'
-import type { SnapshotInfo } from '../snapshot/format.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 
 /** The result of a block. */

@@ -1,4 +1,5 @@
 import { errorFamily } from '@heddle/api'
+import type { BlockStore } from '@heddle/api/block-store'
 
 /** Errors in taking or reading a ledger snapshot. */
 export class SnapshotError extends errorFamily('SnapshotError', {
@@ -35,3 +36,9 @@ export class SnapshotError extends errorFamily('SnapshotError', {
       'The block store plugin lacks `startAt` or `transactionIds`, which snapshots need, or the state was written by a release without snapshots and must be rebuilt.',
   },
 }) {}
+
+/** @throws SnapshotError SNAPSHOT_UNSUPPORTED */
+export function assertSupportsSnapshots(blocks: BlockStore): void {
+  if (blocks.startAt === undefined || blocks.transactionIds === undefined)
+    throw new SnapshotError('SNAPSHOT_UNSUPPORTED', "the peer's block store plugin does not support snapshots")
+}

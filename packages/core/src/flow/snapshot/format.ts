@@ -36,19 +36,6 @@ export const MAX_RECORD_BYTES = defaultDecodeLimits.maxBytes
 const HASHED_INFIX = '$$h'
 const COLLECTION_KEY = /^slscc\0(.+)~collection$/s
 
-/** Identifies a snapshot and the end of the chain that it replaces. Hashes are in hex. */
-export interface SnapshotInfo {
-  readonly channel: string
-  /** The number of the last block that the snapshot includes. */
-  readonly block: number
-  readonly blockHash: string
-  readonly previousBlockHash: string
-  /** The commit hash of that block, or an empty string. `hash` does not cover it. */
-  readonly commitHash: string
-  /** Covers everything else. Peers with the same state compute the same hash, so compare it with that of another organization. */
-  readonly hash: string
-}
-
 /** An entry of the world state. */
 export type StateEntry = StateWrite & { readonly value: Uint8Array }
 

@@ -7,6 +7,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { listsIn, type NodeLists, withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { isChannelName } from '../../channel/config/names.ts'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import type { CollectionRecord } from '../commit/collection-history.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import { SnapshotError } from './errors.ts'
@@ -25,7 +26,6 @@ import {
   RECORD_KINDS,
   type RecordKind,
   SIGNABLE_METADATA,
-  type SnapshotInfo,
   type StateEntry,
   TRANSACTION_IDS,
   textOf,

@@ -5,6 +5,7 @@ import { sha256Hex, varint } from '@heddle/api/model'
 import type { Disk, DiskFile } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { encodeLists, hasAllLists, listsIn } from '../../channel/config/listed-nodes.ts'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { COLLECTION_HISTORY_NAMESPACE } from '../commit/collection-history.ts'
 import {
   ADDITIONAL_METADATA,
@@ -16,7 +17,6 @@ import {
   NODE_LISTS,
   RECORD_KINDS,
   SIGNABLE_METADATA,
-  type SnapshotInfo,
   type StateEntry,
 } from './format.ts'
 import { writeFile } from './snapshot-files.ts'

@@ -13,23 +13,23 @@ import type { Awaitable } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
 import { isCurrent } from '../../channel/config/capabilities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import type { LimitListener, LimitWatch } from '../../extension-points/interop-rules.ts'
 import { isSystemChaincode } from '../lifecycle/definition-rules.ts'
 import { LEGACY_LIFECYCLE_NAMESPACE, type LedgerDefinition } from '../lifecycle/definitions.ts'
 import { BlockState, isSimple } from './block-state.ts'
-import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from './chaincode-policies.ts'
+import { type ChaincodePolicies, type EndorsementPolicies, isLifecycle } from './chaincode-policies.ts'
 import { writeChannelConfig } from './config-state.ts'
-import { DefinitionCache } from './definition-cache.ts'
+import type { DefinitionCache } from './definition-cache.ts'
 import { firstWrite, hasManyWrites, isEndorsed, PolicyChanges } from './endorsement.ts'
 import { ValidationHalted } from './errors.ts'
-import { LargeValueCache } from './large-value-cache.ts'
+import type { LargeValueCache } from './large-value-cache.ts'
 import { instantiationPolicies } from './legacy-deployment.ts'
 import { forbiddenCall, LegacyLifecycleValidator } from './legacy-lifecycle.ts'
 import { findConflict, type ReadConflict } from './mvcc.ts'
 import { RangeBudget } from './range-queries.ts'
-import { haltAtLimit, type LimitListener, transactionLimit } from './reached-limits.ts'
 import { SeenSigners, type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
 import { signersOf } from './signers.ts'
-import { type EndorsedTransaction, type TransactionStructure } from './transaction-structure.ts'
+import type { EndorsedTransaction, TransactionStructure } from './transaction-structure.ts'
 import { UpdateBatch } from './update-batch.ts'
 import { ValidatedBlock } from './validated-block.ts'
 import { applyWrites } from './write-rules.ts'
@@ -54,8 +54,8 @@ export interface ValidationContext {
   readonly config: ChannelConfig
   /** The state after the previous block. */
   readonly state: StateReader
-  /** Whether to halt with VALIDATION_DIFFERS_FROM_FABRIC instead of giving a verdict that Fabric may not share. Default: false. */
-  readonly isSharedWithFabric?: boolean
+  /** May halt the validation instead of letting it give a verdict that depends on a protocol limit. */
+  readonly limits?: LimitWatch | undefined
   /** Returns those of the transaction IDs that are already in the ledger. */
   knownTransactions(txIds: readonly string[]): Awaitable<ReadonlySet<string>>
 }
@@ -82,7 +82,6 @@ export class BlockValidation {
   private readonly updates = new UpdateBatch()
   private readonly signers = new SeenSigners()
   private readonly conflicts = new Map<number, ReadConflict>()
-  /** Halts at a limit. Undefined unless the channel is shared with Fabric. */
   private readonly onLimit: LimitListener | undefined
 
   constructor(
@@ -94,7 +93,7 @@ export class BlockValidation {
     large: LargeValueCache,
   ) {
     this.large = large
-    this.onLimit = context.isSharedWithFabric === true ? haltAtLimit(channel, prepared.block.number) : undefined
+    this.onLimit = context.limits?.onLimit
     this.prepared = prepared
     this.verdicts = verdicts
     this.context = context
@@ -143,7 +142,7 @@ export class BlockValidation {
     const candidates: Candidate[] = []
     for (let i = 0; i < structures.length; i++) {
       const { header, body, endorsed } = structures[i]!
-      this.onLimit?.(transactionLimit(structures[i]!, this.membership))
+      this.context.limits?.onTransaction(structures[i]!, this.membership)
       const creator = header === undefined ? this.validCreator(i) : undefined
       yield this.signers.stepsFor(creator)
       const code = header ?? (creator === undefined ? Code.BAD_CREATOR_SIGNATURE : body)

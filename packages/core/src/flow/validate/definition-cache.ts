@@ -1,10 +1,10 @@
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { StateReader } from '@heddle/api/state-db'
 import { BoundedMap } from '@heddle/api/utilities'
+import type { LimitListener } from '../../extension-points/interop-rules.ts'
 import { DefinitionError } from '../lifecycle/definition-errors.ts'
 import { LEGACY_LIFECYCLE_NAMESPACE, type LedgerDefinition, readDefinition } from '../lifecycle/definitions.ts'
 import { limitBehind } from './errors.ts'
-import { type LimitListener } from './reached-limits.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
 /** The capacity of the cache. A channel has few chaincodes, and undefined names are not cached. */

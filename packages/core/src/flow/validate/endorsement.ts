@@ -6,9 +6,9 @@ import type { NsRwSet, TxRwSet } from '@heddle/api/ledger'
 import { KVMetadataWrite, sha256Hex } from '@heddle/api/model'
 import type { Namespace } from '@heddle/api/state-db'
 import type { Policy } from '../../channel/policy/policy.ts'
+import type { LimitListener } from '../../extension-points/interop-rules.ts'
 import { type BlockState, keyOfHash } from './block-state.ts'
 import type { ChaincodePolicies, EndorsementPolicies } from './chaincode-policies.ts'
-import type { LimitListener } from './reached-limits.ts'
 
 /** Name of the metadata entry that holds a key's endorsement policy. */
 export const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'

@@ -7,33 +7,29 @@ import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { MAX_ENDORSED_BYTES, MAX_ENDORSEMENTS, MAX_RANGE_MERKLE_DEGREE } from '@heddle/api/internal/model/protocol-limits'
 import { finish } from '@heddle/api/internal/model/steps'
-import type { TxRwSet } from '@heddle/api/ledger'
-import { EnvelopeView } from '@heddle/api/ledger'
-import { KVMetadataWrite } from '@heddle/api/model'
+import type { EnvelopeView, TxRwSet } from '@heddle/api/ledger'
+import type { KVMetadataWrite } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Awaitable } from '@heddle/api/utilities'
-import { type ChannelConfig } from '../../channel/config/channel-config.ts'
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { compileSerializedPolicy } from '../../channel/policy/signature-policy.ts'
+import type { LimitListener, LimitWatch } from '../../extension-points/interop-rules.ts'
 import { limitBehind, ValidationHalted } from './errors.ts'
 import { exceededRwSetLimit } from './rwset-limits.ts'
 import { checkStructure, type TransactionStructure } from './transaction-structure.ts'
 
-export type LimitListener = (limit: string | undefined) => void
-
-/** Returns a listener that throws ValidationHalted for any limit. */
-export function haltAtLimit(channel: string, block: number): LimitListener {
-  return (limit) => {
+/** Returns a watch that throws ValidationHalted for any limit. */
+export function haltAtLimits(channel: string, block: number): LimitWatch {
+  const onLimit: LimitListener = (limit) => {
     if (limit === undefined) return
     const message = `channel ${channel} stopped before block ${block}, which Fabric's peers may judge differently: a transaction exceeds ${limit}`
     throw new ValidationHalted('VALIDATION_DIFFERS_FROM_FABRIC', message, { channel, block, limit })
   }
+  return { onLimit, onTransaction: (structure, membership) => onLimit(transactionLimit(structure, membership)) }
 }
 
 /** Returns the limit that a transaction reaches whatever the state is. */
-export function transactionLimit(
-  { view, limit, header, endorsed }: TransactionStructure,
-  membership: Membership,
-): string | undefined {
+function transactionLimit({ view, limit, header, endorsed }: TransactionStructure, membership: Membership): string | undefined {
   if (limit !== undefined || header !== undefined) return limit
   const ofCreator = identityLimit(view.creator, membership)
   if (ofCreator !== undefined || endorsed === undefined || endorsed.results !== undefined) return ofCreator

@@ -5,20 +5,18 @@ import type { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
-import type { EndorserOptions } from '../../flow/endorse/endorser.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
+import type { EndorserOptions } from '../../flow/endorse/options.ts'
 import { packageReferences } from '../../flow/lifecycle/packages/package-references.ts'
 import { ConfigChaincode } from '../../flow/lifecycle/system-chaincode/config-chaincode.ts'
+import type { StatusQuery } from '../../flow/lifecycle/system-chaincode/ledger-chaincode.ts'
 import { LedgerChaincode } from '../../flow/lifecycle/system-chaincode/ledger-chaincode.ts'
 import { LegacyChaincode } from '../../flow/lifecycle/system-chaincode/legacy-chaincode.ts'
 import { LifecycleChaincode } from '../../flow/lifecycle/system-chaincode/lifecycle-chaincode.ts'
 import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chaincode.ts'
-import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
-import type { ChannelStatus, StatusCaller } from '../status/channel-status.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
 import { ContractDescriber } from './chaincode/describe-contract.ts'
 import { checkStaysInSandbox } from './chaincode/recorded-settings.ts'
-import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
 /** What requests without a channel need from the peer. */
 export interface PeerAdministration {
@@ -26,27 +24,28 @@ export interface PeerAdministration {
   localMembership(): Membership
   /** Joins the channel of a genesis block. */
   join(genesis: Block): Promise<void>
-  /** Joins the channel of the snapshot in a folder. */
-  joinBySnapshot(folder: string, options: JoinBySnapshotOptions): Promise<SnapshotInfo>
-  /** Like `joinBySnapshot`, but a long join continues in the background, where a failure is logged. */
+  /** Joins the channel of the snapshot in a folder. A long join continues in the background, where a failure is logged. */
   startJoinBySnapshot(folder: string): Promise<void>
-  /** Finds out whether a channel can commit and its nodes agree. */
-  status(channel: string, caller?: StatusCaller): Promise<ChannelStatus>
-  /** Returns the join by snapshot that is in progress. */
-  joining(): { readonly folder: string; readonly progress: SnapshotProgress | undefined } | undefined
+  /** Returns the folder of the snapshot by which the peer is joining a channel. */
+  joiningBy(): string | undefined
+  /** Returns as JSON data whether a channel can commit and its nodes agree. */
+  readonly status: StatusQuery
 }
 
 export const PeerAdministrationToken = coreToken<PeerAdministration>('PeerAdministration')
 
 /** Returns the settings of a peer's endorser, with Fabric's system chaincodes `_lifecycle`, `lscc`, `qscc` and `cscc`, and Heddle's `_state`. */
-export function endorserOptions(
-  config: NetworkConfig,
-  { mspId }: Signer,
-  channels: ReadonlyMap<string, EndorserChannel>,
-  registry: ChaincodeRegistry,
-  administration: PeerAdministration,
-  { disk, clock }: Pick<Environment, 'disk' | 'clock'>,
-): EndorserOptions {
+export function endorserOptions(deps: {
+  readonly config: NetworkConfig
+  readonly signer: Signer
+  readonly channels: ReadonlyMap<string, EndorserChannel>
+  readonly registry: ChaincodeRegistry
+  readonly administration: PeerAdministration
+  readonly environment: Pick<Environment, 'disk' | 'clock'>
+}): EndorserOptions {
+  const { config, channels, registry, administration } = deps
+  const { mspId } = deps.signer
+  const { disk, clock } = deps.environment
   const { readWriteSetBytes, valueBytes, responseBytes, readBytes } = config.limits
   const channel = (name: string) => channels.get(name)
   const all = () => [...channels.values()]
@@ -68,7 +67,7 @@ export function endorserOptions(
         all,
         join: (genesis) => administration.join(genesis),
         startJoinBySnapshot: (folder) => administration.startJoinBySnapshot(folder),
-        joiningBy: () => administration.joining()?.folder,
+        joiningBy: () => administration.joiningBy(),
       }),
     ],
     localMembership: () => administration.localMembership(),

@@ -9,13 +9,13 @@ import type { CommitEvent, ServiceLedger } from '@heddle/api/service'
 import type { Height, StateReader, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable, Tenant } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import type { ConflictAvoidance, HotKey } from '../../extension-points/conflict-avoidance.ts'
+import { ConflictAvoidanceToken } from '../../extension-points/conflict-avoidance.ts'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import { completeSnapshot, completeState } from '../../flow/private-data/complete-reads.ts'
-import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
 import { type Committer, CommitterToken } from './committer.ts'
-import type { HotKey } from './holds/hot-key.ts'
-import { type KeyHolds, KeyHoldsToken } from './holds/key-holds.ts'
 
 export const LedgerReaderToken = coreToken<LedgerReader>('LedgerReader')
 
@@ -33,7 +33,7 @@ export class LedgerReader implements ServiceLedger {
     @inject(CommitterToken) private readonly committer: Committer,
     /** The identity plugin, which interprets the identities and configs in the blocks. */
     @inject(PortTokens.IdentityProvider) readonly identityProvider: IdentityProvider,
-    @inject(KeyHoldsToken) private readonly holds: KeyHolds,
+    @inject(ConflictAvoidanceToken) private readonly conflicts: ConflictAvoidance,
   ) {
     this.state = completeState(ledger.state)
   }
@@ -141,7 +141,7 @@ export class LedgerReader implements ServiceLedger {
 
   /** Returns the keys for which proposals have waited at this peer's gateway, with the most waits first. It keeps the latest 500. */
   hotKeys(): readonly HotKey[] {
-    return this.holds.hotKeys()
+    return this.conflicts.hotKeys()
   }
 
   /** Returns a hex hash of all chaincode data without versions, for comparing networks. It reads the whole state. */

@@ -13,8 +13,8 @@ function openUnreadable(damage?: string) {
     state: { get: async () => ({ version: { blockNumber: 0 } }) },
     config: async () => ({ organizations: { application: [], orderer: [] } }),
   }
-  const args = [ledger, {}, { disk: { realPath: () => undefined } }, {}, { readJoinBlock: async () => joinBlock }]
-  return committerOptions(...(args as unknown as Parameters<typeof committerOptions>))
+  const environment = { disk: { realPath: () => undefined } }
+  return committerOptions({ ledger, environment, origin: { readJoinBlock: async () => joinBlock } } as never)
 }
 
 it('does not skip the check of the join block when a read fails', async () => {

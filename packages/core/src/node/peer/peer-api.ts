@@ -9,22 +9,27 @@ import { OrderError } from '@heddle/api/ordering-service'
 import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
 import { seenIn } from '@heddle/client/internal/protocol/seen'
 import { transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
+import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { DeliverService } from '../../flow/deliver/deliver-service.ts'
 import { checkAccess, checkPeerAccess, signerOf, validMember } from '../../flow/endorse/access-control.ts'
 import { notRunning, unknownChannel } from '../errors.ts'
 import type { PublicEndpoint } from '../peer-state.ts'
 import type { Discovery } from './discovery/discovery.ts'
-import type { PeerAdministration } from './endorser-options.ts'
 import { checkSeen } from './gateway/check-position.ts'
 import type { PeerChannel } from './peer-channel.ts'
 import type { PeerNode } from './peer-node.ts'
 import type { ChannelSnapshots } from './snapshots/channel-snapshots.ts'
+import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
 /** The ACL resources that protect reading from a channel. */
 export type ReadResource = 'event/Block' | 'event/FilteredBlock' | 'gateway/CommitStatus' | 'gateway/ChaincodeEvents'
 
 /** What an administrator of a peer's organization may do with its snapshots. */
-export interface SnapshotAdministration extends Pick<PeerAdministration, 'joinBySnapshot' | 'joining'> {
+export interface SnapshotAdministration {
+  /** Joins the channel of the snapshot in a folder. */
+  joinBySnapshot(folder: string, options: JoinBySnapshotOptions): Promise<SnapshotInfo>
+  /** Returns the join by snapshot that is in progress. */
+  joining(): { readonly folder: string; readonly progress: SnapshotProgress | undefined } | undefined
   /** @throws NodeError NODE_UNKNOWN_CHANNEL */
   of(channel: string): ChannelSnapshots
 }
@@ -39,7 +44,8 @@ export class PeerApi {
   readonly discovery: Discovery
   private readonly node: () => PeerNode | undefined
   private readonly provider: IdentityProvider
-  private readonly administration: () => PeerAdministration | undefined
+  private readonly localMembership: () => Membership | undefined
+  private readonly snapshotAdministration: SnapshotAdministration
   private readonly onAnnounce: (endpoint: PublicEndpoint) => void
 
   /** @internal */
@@ -51,7 +57,8 @@ export class PeerApi {
     node: () => PeerNode | undefined
     provider: IdentityProvider
     discovery: Discovery
-    administration: () => PeerAdministration | undefined
+    localMembership: () => Membership | undefined
+    snapshots: SnapshotAdministration
     onAnnounce: (endpoint: PublicEndpoint) => void
   }) {
     this.name = deps.name
@@ -60,7 +67,8 @@ export class PeerApi {
     this.node = deps.node
     this.provider = deps.provider
     this.discovery = deps.discovery
-    this.administration = deps.administration
+    this.localMembership = deps.localMembership
+    this.snapshotAdministration = deps.snapshots
     this.onAnnounce = deps.onAnnounce
   }
 
@@ -172,10 +180,10 @@ export class PeerApi {
    */
   async snapshots(request: SignedData, now: number): Promise<SnapshotAdministration> {
     this.running()
-    const { localMembership, joinBySnapshot, joining } = this.administration()!
-    const membership = localMembership()
+    const membership = this.localMembership()!
     checkPeerAccess('snapshot/submitrequest', membership, this.mspId, await signerOf(request, membership, this.provider, now))
-    return { joinBySnapshot, joining, of: (channel) => this.channelOf(channel).snapshots }
+    const snapshots = this.snapshotAdministration
+    return { ...snapshots, of: (name) => snapshots.of(this.channelOf(name).channel) }
   }
 
   private async admit(

@@ -1,32 +1,32 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
-import { calledEventIn } from '@heddle/api/internal/model/called-events'
 import type { HistoryStore } from '@heddle/api/internal/ports/history'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
-import { decodeTxRwSet } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { encodeLists } from '../../channel/config/listed-nodes.ts'
+import type { ConflictAvoidance } from '../../extension-points/conflict-avoidance.ts'
+import { ConflictAvoidanceToken } from '../../extension-points/conflict-avoidance.ts'
+import type { InteropRules } from '../../extension-points/interop-rules.ts'
+import { InteropRulesToken } from '../../extension-points/interop-rules.ts'
+import type { ProblemReport } from '../../extension-points/problem-report.ts'
+import { ProblemReportToken } from '../../extension-points/problem-report.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
-import type { Scrubber, ScrubStatus } from '../../flow/scrub/scrubber.ts'
-import { limitMessage, rwsetLimit } from '../../flow/validate/reached-limits.ts'
 import { inject, injectable } from '../../injection.ts'
 import { NodeError } from '../errors.ts'
 import { type ChaincodeRegistry, ChaincodeRegistryToken } from './chaincode/chaincode-registry.ts'
 import { type ChannelIndexes, ChannelIndexesToken } from './chaincode/channel-indexes.ts'
 import { type Committer, CommitterToken } from './committer.ts'
 import { type DisseminationHost, DisseminationHostToken } from './dissemination-host.ts'
-import { type KeyHolds, KeyHoldsToken } from './holds/key-holds.ts'
 import { type LedgerReader, LedgerReaderToken } from './ledger-reader.ts'
 import { OrdererHeightTracker } from './orderer-height-tracker.ts'
 import { type PrivateDataService, PrivateDataServiceToken } from './private-data/private-data-service.ts'
-import { type ChannelSnapshots, ChannelSnapshotsToken } from './snapshots/channel-snapshots.ts'
 
 /** Errors that a block the peer has not committed yet may resolve. */
 const MAY_BE_STALE: ReadonlySet<string> = new Set(['CHAINCODE_NOT_DEFINED', 'CHAINCODE_NOT_APPROVED', 'CHAINCODE_NOT_INSTALLED'])
 
-/** The state of one channel on one peer, for operators. */
-export interface PeerChannelStatus {
+/** The state of the pipeline of one channel on one peer. */
+export interface PeerChannelCondition {
   readonly channel: string
   /** The number of committed blocks. */
   readonly height: number
@@ -40,10 +40,6 @@ export interface PeerChannelStatus {
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
   readonly damage: string | undefined
-  /** Undefined in a network in memory. */
-  readonly scrub?: ScrubStatus | undefined
-  /** The upkeep for which commits wait, and how far it is. */
-  readonly busy?: string | undefined
   /** Whether the peer's config has the channel in maintenance mode. Orderers may not send it that config. */
   readonly isMaintenance: boolean
 }
@@ -62,22 +58,21 @@ export class PeerChannel {
   readonly mspId: string
   readonly environment: Environment
   readonly ordererHeights: OrdererHeightTracker
-  /** Set once the channel is served, if it is on a disk. */
-  scrubber: Scrubber | undefined
   /** Whether the peer's organization has been a member at any time since the peer started. */
   private hasBeenMember: boolean
 
   constructor(
     @inject(CommitterToken) readonly committer: Committer,
     @inject(LedgerReaderToken) readonly ledger: LedgerReader,
-    @inject(ChannelSnapshotsToken) readonly snapshots: ChannelSnapshots,
     @inject(DisseminationHostToken) readonly host: DisseminationHost,
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
     @inject(PortTokens.HistoryStore) private readonly historyStore: HistoryStore | undefined,
     @inject(ChaincodeRegistryToken) readonly chaincodes: ChaincodeRegistry,
     @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
-    @inject(KeyHoldsToken) readonly holds: KeyHolds,
+    @inject(ConflictAvoidanceToken) readonly conflicts: ConflictAvoidance,
+    @inject(InteropRulesToken) readonly interop: InteropRules,
+    @inject(ProblemReportToken) readonly problem: ProblemReport,
     @inject(ExplainTransactionToken) private readonly explain: ExplainTransaction,
   ) {
     this.channel = host.channel
@@ -132,19 +127,12 @@ export class PeerChannel {
     )
   }
 
-  /** Why the peer takes no transactions, if it only follows the channel. */
-  get readOnlyReason(): string | undefined {
-    return this.committer.fabric?.follow === true
-      ? `${this.node} only follows channel ${this.channel}; send transactions to another peer`
-      : undefined
-  }
-
   /** Returns the hash of the block before `number`, if that is one of the newest. */
   hashBefore(number: number): Uint8Array | undefined {
     return this.blockStore.height === number ? this.blockStore.lastHash : this.committer.tail.recentBlock(number - 1)?.hash()
   }
 
-  status(): PeerChannelStatus {
+  status(): PeerChannelCondition {
     const { committer } = this
     const ordered = committer.running ? (this.catchUpTarget ?? committer.pendingJoinHeight) : undefined
     const failure: (Error & { code?: string }) | undefined = committer.failure
@@ -156,9 +144,7 @@ export class PeerChannel {
       configSequence: committer.config.sequence,
       catchingUp: ordered === undefined ? undefined : { ordered },
       halted: failure === undefined ? undefined : { code: failure.code ?? 'UNKNOWN', message: failure.message },
-      damage: this.scrubber?.damage ?? this.blockStore.damage?.message,
-      scrub: this.scrubber?.status,
-      busy: this.snapshots.busyReason,
+      damage: this.blockStore.damage?.message,
       isMaintenance: committer.config.ordering.maintenance,
     }
   }
@@ -166,9 +152,8 @@ export class PeerChannel {
   async stop(): Promise<void> {
     this.ordererHeights.stop()
     this.indexes.stop()
-    this.holds.table.clear()
+    this.conflicts.stop()
     await this.committer.stop()
-    await this.snapshots.stop()
   }
 
   /** Returns the channel as the peer's endorser sees it. */
@@ -193,7 +178,7 @@ export class PeerChannel {
       guardsImplicitCollection: (chaincode, owner) => this.privateData.guardsImplicitCollection(chaincode, owner),
       acceptMspChange: (fingerprint) => this.privateData.acceptMspChange(fingerprint),
       applyIndex: (definition, query, collection) => this.indexes.apply(definition, query, collection),
-      refusalOf: committer.fabric && ((rwset) => this.refusalOf(rwset)),
+      refusalOf: (rwset) => this.interop.endorsementRefusal(rwset, committer.config),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),
       history: (namespace, key, options) => ledger.history(namespace, key, options),
       blocks: {
@@ -226,17 +211,6 @@ export class PeerChannel {
     const { height } = this.blockStore
     await this.ledger.reach(height)
     if (this.ledger.height < height) throw new NodeError('NODE_STOPPED', `${this.node} has stopped`, { node: this.node })
-  }
-
-  private refusalOf(rwset: Uint8Array): string | undefined {
-    const limit = rwsetLimit(() => decodeTxRwSet(rwset), this.config.membership)
-    const refusal = this.readOnlyReason ?? (limit && limitMessage(limit))
-    if (refusal !== undefined) return refusal
-    const callee = decodeTxRwSet(rwset).namespaces.find(({ kv }) => kv.metadataWrites.some(calledEventIn))?.namespace
-    return (
-      callee &&
-      `listeners on Fabric's peers would miss the events of ${callee}, which another contract has called; let the first contract emit them`
-    )
   }
 
   /** A peer that is behind may not have reached the block that defines the chaincode. */

@@ -11,10 +11,8 @@ import { RunningDefinitions } from '../../flow/endorse/running-definitions.ts'
 import { approvedDefinitions } from '../../flow/lifecycle/packages/package-references.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { EndorserEndpoint } from '../directory.ts'
-import { type DiskWatch, DiskWatchToken } from '../disk-watch.ts'
 import { notRunning } from '../errors.ts'
 import { type PeerState, type PublicEndpoint, signedPeerState } from '../peer-state.ts'
-import { reportedProblem, reportedReason } from '../status/node-progress.ts'
 import type { PeerChannel } from './peer-channel.ts'
 
 interface CachedState {
@@ -58,8 +56,7 @@ export class PeerNode {
     @inject(EndorserToken) private readonly endorser: Endorser,
     @inject(PortTokens.Dissemination) private readonly dissemination: Dissemination,
     @inject(EndorserChannelsToken) private readonly views: Map<string, EndorserChannel>,
-    @inject(RetrierToken) private readonly retrier: Pick<Retrier, 'isOutage' | 'notReadyReason'>,
-    @inject(DiskWatchToken) private readonly disk: Pick<DiskWatch, 'isFull'>,
+    @inject(RetrierToken) private readonly retrier: Pick<Retrier, 'isOutage'>,
   ) {
     this.mspId = signer.mspId
     this.clock = clock
@@ -153,27 +150,15 @@ export class PeerNode {
   /** Returns the peer's signed state on a channel; undefined if it is not running or has not joined. */
   async state(channel: string): Promise<PeerState | undefined> {
     const state = await this.signedState(channel)
-    const problem = this.problem(channel)
+    const problem = this.joined.get(channel)?.problem() ?? ''
     const down = this.chaincodesDown(channel)
     if (state === undefined || (problem === '' && down.size === 0)) return state
     const chaincodes = state.chaincodes.map((each) => ({ ...each, isDown: down.has(each.name) }))
     return { ...state, chaincodes, problem: problem || undefined }
   }
 
-  /** Returns what the peer tells other members about its worst problem on a channel; empty if it has none. */
-  problem(channel: string): string {
-    const joined = this.joined.get(channel)
-    return joined === undefined ? '' : reportedProblem(joined.status(), this.retrier.isOutage, this.disk.isFull)
-  }
-
-  /** Returns what the peer tells its own organization about that problem or, if it has none, about the chaincodes that are down. */
-  reason(channel: string): string | undefined {
-    if (this.problem(channel) === '') return [...this.chaincodesDown(channel).values()].join('; ') || undefined
-    return reportedReason(this.joined.get(channel)!.status(), this.retrier.notReadyReason)
-  }
-
   /** Returns why the chaincodes in the last signed state cannot run now, by name. */
-  private chaincodesDown(channel: string): ReadonlyMap<string, string> {
+  chaincodesDown(channel: string): ReadonlyMap<string, string> {
     const down = new Map<string, string>()
     for (const definition of this.states.get(channel)?.definitions ?? []) {
       const reason = this.views.get(channel)?.chaincode(definition)?.notReadyReason

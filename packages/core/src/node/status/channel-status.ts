@@ -1,5 +1,6 @@
 import type { Identity } from '@heddle/api'
-import type { ChainConflict, RecoveryStatus } from '../../flow/order/recovery/recovery-status.ts'
+import type { ChainConflict, RecoveryStatus } from '../../extension-points/chain-guard.ts'
+import type { MspChange } from '../peer/private-data/msp-trust.ts'
 import type { PeerState } from '../peer-state.ts'
 
 /** How the chain of a node relates to that of the observer. */
@@ -219,15 +220,6 @@ export interface AssessedNode extends ChannelNode {
   readonly problem: string | undefined
   /** Whether `problem` is only the word of another organization. */
   readonly isClaim: boolean
-}
-
-/** A change of a member's MSP that its administrators did not sign. It gives no access to a peer's private data until that peer accepts it. */
-export interface MspChange {
-  readonly mspId: string
-  /** The SHA-256 of the new definition in hex, by which an administrator accepts exactly this one. */
-  readonly fingerprint: string
-  /** The fields of the MSP that differ from the definition that the peer trusts, such as `rootCerts`. */
-  readonly fields: readonly string[]
 }
 
 /** Whether the transactions of a chaincode would commit. */

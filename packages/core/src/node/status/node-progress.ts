@@ -3,8 +3,8 @@
 import type { HeddleError } from '@heddle/api'
 import { parsePeerAt } from '@heddle/api/internal/model/address'
 import type { ScrubStatus } from '../../flow/scrub/scrubber.ts'
-import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { NodeDetails } from './channel-status.ts'
+import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from './limits.ts'
 
 /** How far a node is on a channel. */
 export interface NodeProgress {

@@ -37,8 +37,9 @@ import type { Clock, Metrics } from '@heddle/api/utilities'
 import { noMetrics } from '@heddle/api/utilities'
 import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
-import { Endorser, type EndorserOptions } from '../../../src/flow/endorse/endorser.ts'
+import { Endorser } from '../../../src/flow/endorse/endorser.ts'
 import type { EndorserChannel, EndorserChannelConfig } from '../../../src/flow/endorse/endorser-channel.ts'
+import type { EndorserOptions } from '../../../src/flow/endorse/options.ts'
 import {
   approvalName,
   CHAINCODE_SOURCES,

@@ -18,10 +18,9 @@ import type {
 import type { RemoteNode, Transport } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger } from '@heddle/api/utilities'
-import { openOrdererChannel } from '../../../../sdk/src/compose/standalone.ts'
+import { type OrdererChannelPorts, openOrdererChannel } from '../../../../sdk/src/compose/standalone.ts'
 import type { GenesisDefinition } from '../../../src/channel/genesis/definition.ts'
 import { genesisBlock } from '../../../src/channel/genesis/genesis-block.ts'
-import type { ChainSupportDeps } from '../../../src/flow/order/chain-support.ts'
 import type { OrderingHost } from '../../../src/flow/order/ordering-host.ts'
 import { plainDefinition } from '../channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
@@ -290,7 +289,7 @@ export interface TestOrdererOptions {
   readonly wire?: Wire
   readonly provider?: IdentityProvider
   readonly members?: readonly string[]
-  readonly options?: Partial<ChainSupportDeps>
+  readonly options?: Partial<OrdererChannelPorts>
 }
 
 export const testGenesis = (definition: Partial<GenesisDefinition> = {}): Block => genesisBlock(plainDefinition(definition))

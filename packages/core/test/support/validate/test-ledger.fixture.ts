@@ -36,6 +36,7 @@ import { parseApplicationPolicy } from '../../../src/channel/policy/application-
 import { fieldKey, metadataKey, NAMESPACES, RECORDS } from '../../../src/flow/lifecycle/state-layout.ts'
 import { BlockValidator } from '../../../src/flow/validate/block-validator.ts'
 import type { OwnSignatures } from '../../../src/flow/validate/own-signatures.ts'
+import { haltAtLimits } from '../../../src/flow/validate/reached-limits.ts'
 import type { ValidatedBlock } from '../../../src/flow/validate/validated-block.ts'
 import { plainChannel } from '../channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
@@ -273,7 +274,7 @@ export class TestLedger {
       config: this.config,
       state: this.state,
       knownTransactions,
-      isSharedWithFabric,
+      limits: isSharedWithFabric ? haltAtLimits(this.config.channel, block.number) : undefined,
     })
   }
 

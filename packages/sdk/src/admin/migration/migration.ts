@@ -9,18 +9,18 @@ import { isOutdated } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import { broadcastInTurn } from '@heddle/core/internal/broadcast/broadcast-in-turn'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { admitConfigUpdate } from '@heddle/core/internal/channel/update/admit-update'
+import {
+  MIGRATION_BROADCAST_TIMEOUT_MS,
+  MIGRATION_MAX_LAG_BLOCKS,
+  MIGRATION_RETRY_INTERVAL_MS,
+  MIGRATION_STALL_TIMEOUT_MS,
+} from '@heddle/core/internal/flow/order/migration/limits'
 import { checkTakeover } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import type { UpdatePreview } from '../../inspect/update-preview.ts'
 import { describeMissing, missingInAny, previewUpdate } from '../../inspect/update-preview.ts'
 import type { SignedUpdate } from '../config-update.ts'
 import { signUpdate, updateEnvelope } from '../config-update.ts'
-import {
-  LOST_RESPONSE_TIMEOUT_MS,
-  MIGRATION_BROADCAST_TIMEOUT_MS,
-  MIGRATION_MAX_LAG_BLOCKS,
-  MIGRATION_RETRY_INTERVAL_MS,
-  MIGRATION_STALL_TIMEOUT_MS,
-} from '../limits.ts'
+import { LOST_RESPONSE_TIMEOUT_MS } from '../limits.ts'
 import { poll } from '../poll.ts'
 import type { MigrationConnection, MigrationTarget } from './connection.ts'
 import { migrationRefused } from './connection.ts'

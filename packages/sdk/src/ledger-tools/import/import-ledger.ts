@@ -3,7 +3,7 @@ import type { BlockStore } from '@heddle/api/block-store'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
-import { Block, validationCodeName } from '@heddle/api/ledger'
+import { type Block, validationCodeName } from '@heddle/api/ledger'
 import { BlockMetadataIndex, sha256, sha256Hex } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import type { PreparedBlock } from '@heddle/core'
@@ -15,6 +15,7 @@ import { commitHash, commitHashIn } from '@heddle/core/internal/flow/commit/comm
 import { PeerLedger } from '@heddle/core/internal/flow/commit/peer-ledger'
 import { PackageStore } from '@heddle/core/internal/flow/lifecycle/packages/package-store'
 import { BlockValidator } from '@heddle/core/internal/flow/validate/block-validator'
+import { haltAtLimits } from '@heddle/core/internal/flow/validate/reached-limits'
 import { writeImport, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { PeerExchange } from '@heddle/core/internal/node/peer/private-data/peer-exchange'
 import { type MissingPrivateData, Reconciler } from '@heddle/core/internal/node/peer/private-data/reconciler'
@@ -272,7 +273,7 @@ async function commitBlocks(
     const stored = original.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
     const other = flags.findIndex((code, i) => code !== stored[i])
     // If a protocol limit is the reason, this names it.
-    if (other >= 0) await validator.validate(prepared, { ...ledger.context(config), isSharedWithFabric: true })
+    if (other >= 0) await validator.validate(prepared, { ...ledger.context(config), limits: haltAtLimits(channel, block.number) })
     if (other >= 0)
       throw differs(
         channel,

@@ -7,7 +7,7 @@ import { sha256 } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
 import { PeerLedger } from '@heddle/core/internal/flow/commit/peer-ledger'
-import { retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
+import { asBase, retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { PrivateFileStore } from '@heddle/storage/internal/private-data/private-file-store'
 import { auditedState } from './audited-state.ts'
@@ -74,7 +74,7 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
       channel,
       node,
       blocks,
-      base,
+      base: base && asBase(base, blocks),
       state: { ...state, commit },
       privateStore,
       clock,

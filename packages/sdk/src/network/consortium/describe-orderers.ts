@@ -1,7 +1,7 @@
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { OBSERVATION_TIMEOUT_MS } from '@heddle/core/internal/node/limits'
 import type { ChannelStatus } from '@heddle/core/internal/node/status/channel-status'
+import { OBSERVATION_TIMEOUT_MS } from '@heddle/core/internal/node/status/limits'
 import { statusFromOrderers } from '../../rpc/status-over-transport.ts'
 import { ChannelOrderers } from '../migration/channel-orderers.ts'
 import { schemeOf } from '../migration/migrate-channel.ts'

@@ -3,23 +3,26 @@ import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/ledger'
 import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
-import type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
-import type { Scrubber, ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
-import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
+import type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
+import type { ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
 import { notRunning, unknownChannel } from '@heddle/core/internal/node/errors'
 import { OrdererApi } from '@heddle/core/internal/node/orderer/orderer-api'
 import type { ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'
 import { Discovery } from '@heddle/core/internal/node/peer/discovery/discovery'
 import { PeerApi } from '@heddle/core/internal/node/peer/peer-api'
-import type { PeerChannel, PeerChannelStatus } from '@heddle/core/internal/node/peer/peer-channel'
+import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
+import type { MspChange } from '@heddle/core/internal/node/peer/private-data/msp-trust'
 import type { MissingPrivateData } from '@heddle/core/internal/node/peer/private-data/reconciler'
 import type { PeerHost } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
 import type { ServiceStatus } from '@heddle/core/internal/node/peer/service-plugins/service'
 import type { ChannelSnapshots } from '@heddle/core/internal/node/peer/snapshots/channel-snapshots'
+import { ChannelSnapshotsToken } from '@heddle/core/internal/node/peer/snapshots/channel-snapshots'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
-import type { MspChange } from '@heddle/core/internal/node/status/channel-status'
+import type { OrderingStatus, PeerChannelStatus } from '../../features/status/node-status.ts'
+import { OrderingStatusToken, PeerChannelStatusToken } from '../../features/status/node-status.ts'
 import type { OrdererSupervisor } from '../../nodes/orderer-supervisor.ts'
 import type { PeerSupervisor } from '../../nodes/peer-supervisor.ts'
+import { ScrubToken } from '../../nodes/scrubbing.ts'
 import { withHaltRemedy } from '../../status/remedies.ts'
 import type { NetworkComponents } from '../components.ts'
 import { type PeerHostDeps, peerHost } from '../hosting/peer-host.ts'
@@ -162,12 +165,12 @@ export class Peer {
    * @throws ScrubError for damage that needs a restart or an operator; NetworkError NETWORK_BAD_ARGUMENT in a network in memory
    */
   async scrub(channel: string): Promise<ScrubStatus> {
-    return scrubOf(this.channelOf(channel), channel)
+    return scrubOf(this.peer, this.channelOf(channel).channel)
   }
 
   /** Takes and lists snapshots of a channel's ledger, and prunes its blocks. The result is valid until the peer stops. */
   snapshots(channel: string): ChannelSnapshots {
-    return this.channelOf(channel).snapshots
+    return this.peer.find(this.channelOf(channel).channel, ChannelSnapshotsToken)!
   }
 
   /**
@@ -221,7 +224,12 @@ export class Peer {
         localMembership: () => peer.localMembership?.(),
         now: () => deps.environment.clock.now(),
       }),
-      administration: () => peer.administration,
+      localMembership: () => peer.localMembership?.(),
+      snapshots: {
+        joinBySnapshot: (folder, options) => peer.joinBySnapshot(folder, options),
+        joining: () => peer.snapshotJoins.joining,
+        of: (channel) => this.snapshots(channel),
+      },
       onAnnounce: (endpoint) => peer.announce(endpoint),
     })
   }
@@ -230,7 +238,7 @@ export class Peer {
     const { name, mspId, organization, running } = this
     const { node } = this.peer
     const channels = (node?.channelNames ?? []).map((channel) => ({
-      ...withHaltRemedy(name, node!.channel(channel)!.status()),
+      ...withHaltRemedy(name, this.peer.find(channel, PeerChannelStatusToken)!()),
       dissemination: node!.disseminationStatus(channel),
     }))
     const services = running ? this.peer.services.map((service) => service.status()) : []
@@ -295,7 +303,7 @@ export class Orderer {
    * @throws ScrubError for damage that needs a restart or an operator; NetworkError NETWORK_BAD_ARGUMENT in a network in memory
    */
   scrub(channel: string): Promise<ScrubStatus> {
-    return scrubOf(this.orderer.host(channel), channel)
+    return scrubOf(this.orderer.host(channel) && this.orderer, channel)
   }
 
   /** The names of the channels that the orderer serves or is joining; empty while it is stopped. */
@@ -355,7 +363,9 @@ export class Orderer {
       mspId,
       running,
       ...readinessOf(this.orderer),
-      channels: (node?.channelNames ?? []).map((channel) => withHaltRemedy(name, node!.channel(channel)!.status())),
+      channels: (node?.channelNames ?? []).map((channel) =>
+        withHaltRemedy(name, this.orderer.find(channel, OrderingStatusToken)!()),
+      ),
     }
   }
 }
@@ -368,7 +378,8 @@ function readinessOf({ starting, notReadyReason, disk }: PeerSupervisor | Ordere
   }
 }
 
-async function scrubOf(owner: { readonly scrubber: Scrubber | undefined } | undefined, channel: string): Promise<ScrubStatus> {
-  if (owner?.scrubber !== undefined) return owner.scrubber.scrub()
+async function scrubOf(node: PeerSupervisor | OrdererSupervisor | undefined, channel: string): Promise<ScrubStatus> {
+  const scrubber = node?.find(channel, ScrubToken)?.scrubber
+  if (scrubber !== undefined) return scrubber.scrub()
   throw new NetworkError('NETWORK_BAD_ARGUMENT', `the node does not serve channel ${channel} from a disk`, { channel })
 }

@@ -1,9 +1,9 @@
 import type { DeliverEndpoint } from '@heddle/api/dissemination'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import type { Logger } from '@heddle/api/utilities'
+import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '@heddle/core/internal/node/status/limits'
 import { describe, expect, it } from 'vitest'
 import { MemoryMetrics } from '../../observability/metrics.ts'
-import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
 import type { NetworkStatus } from '../network.ts'
 import { HealthMonitor, type HealthMonitorDeps } from './health-monitor.ts'
 

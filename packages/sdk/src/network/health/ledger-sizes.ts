@@ -4,7 +4,7 @@ import { listFolder } from '@heddle/api/internal/files/list-folder'
 import type { Environment } from '@heddle/api/utilities'
 import { sleep } from '@heddle/api/utilities'
 import { folderBytes } from '@heddle/core/internal/node/disk-usage'
-import { HEALTH_CHECK_INTERVAL_MS, LEDGER_SIZE_PAUSE_FACTOR } from '../limits.ts'
+import { HEALTH_CHECK_INTERVAL_MS, LEDGER_SIZE_PAUSE_FACTOR } from '@heddle/core/internal/node/status/limits'
 
 /**
  * Exports the size of each ledger in the folders of this process's nodes, until the signal aborts. That includes stopped nodes, and channels

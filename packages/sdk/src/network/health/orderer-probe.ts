@@ -1,5 +1,5 @@
 import type { DeliverEndpoint } from '@heddle/api/dissemination'
-import { SILENT_ORDERER_CHECKS } from '../limits.ts'
+import { SILENT_ORDERER_CHECKS } from '@heddle/core/internal/node/status/limits'
 
 /**
  * Finds out whether one channel of a peer can reach an orderer, by asking for its height. An idle block stream cannot tell, and with

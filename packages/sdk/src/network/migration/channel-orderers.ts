@@ -11,6 +11,7 @@ import type { BroadcastEndpoint } from '@heddle/core/internal/broadcast/broadcas
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { hasAllLists } from '@heddle/core/internal/channel/config/listed-nodes'
 import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
+import { MIGRATION_STATUS_TIMEOUT_MS } from '@heddle/core/internal/flow/order/migration/limits'
 import type { OrdererChainStatus, TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import { NodeError } from '@heddle/core/internal/node/errors'
 import { remoteTakeover } from '@heddle/core/internal/node/orderer/takeover'
@@ -20,7 +21,6 @@ import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import type { Member } from '../../pki/identities.ts'
 import { pullConfigs } from '../../rpc/config-history.ts'
 import { RemoteOrderer } from '../../rpc/orderer-over-transport.ts'
-import { MIGRATION_STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { MigrationDeps, MigrationScheme } from './scheme.ts'
 
 /** The orderers of a channel as an administrator reaches them: directly in this process, and over the transport in others. */

@@ -2,7 +2,7 @@ import { NetworkError, PluginError } from '@heddle/api/internal/ports/network-er
 import { MAX_TIMER_MS, messageOf, systemClock } from '@heddle/api/utilities'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { MIGRATION_STALL_TIMEOUT_MS } from '../../admin/limits.ts'
+import { MIGRATION_STALL_TIMEOUT_MS } from '@heddle/core/internal/flow/order/migration/limits'
 import type { MigrateOptions } from '../../admin/migration/types.ts'
 import { poll } from '../../admin/poll.ts'
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'

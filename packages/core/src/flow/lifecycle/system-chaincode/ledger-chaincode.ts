@@ -23,6 +23,9 @@ const ADDITIONS: ReadonlyMap<string, string> = new Map([
 /** The functions that load no block. GetChainInfo loads the last one. */
 const WITHOUT_BLOCK: ReadonlySet<string> = new Set(['GetMissingPrivateData', 'GetChannelNodes', 'GetChannelStatus'])
 
+/** Returns the status of a channel as JSON data. */
+export type StatusQuery = (channel: string, caller: Caller) => Promise<{ readonly nodes: object }>
+
 /** The client's organization, and its clock in milliseconds since 1970. */
 interface Caller {
   readonly mspId: string
@@ -55,11 +58,7 @@ export class LedgerChaincode implements SystemChaincode {
   private readonly channel: (name: string) => EndorserChannel | undefined
   private readonly queries: ReadonlyMap<string, Query>
 
-  /** @param status returns the status of a channel as JSON data */
-  constructor(
-    channel: (name: string) => EndorserChannel | undefined,
-    status?: (channel: string, caller: Caller) => Promise<{ readonly nodes: object }>,
-  ) {
+  constructor(channel: (name: string) => EndorserChannel | undefined, status?: StatusQuery) {
     this.channel = channel
     this.queries = new Map(QUERIES)
       .set('GetChannelStatus', async (_blocks, _argument, { name }, caller) => json((await status?.(name, caller)) ?? {}))

@@ -1,8 +1,8 @@
 import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
-import { CHAIN_POSITION_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
 import { message, uint64 } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import { MAX_TIP_BYTES } from '../../deliver/limits.ts'
+import { CHAIN_POSITION_TIMEOUT_MS } from './limits.ts'
 
 const SERVICE = 'chain-position'
 const EMPTY = new Uint8Array(0)

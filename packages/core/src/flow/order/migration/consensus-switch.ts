@@ -1,11 +1,5 @@
 import type { OrderingService } from '@heddle/api'
 import { handled } from '@heddle/api/internal/concurrency/handled'
-import {
-  EPOCH_CONFIRMATION_TIMEOUT_MS,
-  EPOCH_WATCH_INTERVAL_MS,
-  FOLLOW_INTERVAL_MS,
-  TAKEOVER_MAX_BACKOFF_MS,
-} from '@heddle/api/internal/ordering/limits'
 import type { Block } from '@heddle/api/ledger'
 import type {
   ChannelHost,
@@ -19,11 +13,34 @@ import type {
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import { backoffDelay, messageOf, sleep } from '@heddle/api/utilities'
-import type { ChainSupport } from '../chain-support.ts'
+import type { MigrationSupport } from '../../../extension-points/migration-support.ts'
+import type { CatchUp } from '../catch-up.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
+import type { OrdererSet } from '../orderer-set.ts'
+import type { ChannelRecovery } from '../recovery/channel-recovery.ts'
 import { type ChainPosition, ChainPositions } from './chain-positions.ts'
-import type { Handover, MigrationSupport } from './epoch.ts'
+import type { Handover } from './epoch.ts'
 import { EpochFence, messageService } from './epoch-fence.ts'
+import { EPOCH_CONFIRMATION_TIMEOUT_MS, EPOCH_WATCH_INTERVAL_MS, FOLLOW_INTERVAL_MS, TAKEOVER_MAX_BACKOFF_MS } from './limits.ts'
+
+/** What an orderer knows about the plugins of its network, and the nodes that run them. */
+export interface PluginAssignment extends MigrationSupport {
+  /** Whether an orderer is meant to run the plugin for a consensus type. */
+  isOrderer(node: string, consensusType: string): boolean
+  /** Whether the network has other plugins too, and this orderer runs none of them. */
+  isNewcomer(consensusType: string): boolean
+}
+
+interface ConsensusSwitchDeps {
+  readonly consenter: Consenter
+  readonly host: ChannelHost
+  readonly chain: OrderedChain
+  readonly nodes: OrdererSet
+  readonly catchUp: CatchUp
+  readonly recovery: ChannelRecovery
+  /** Undefined if the orderer has one plugin, and rejects a change of consensus type. */
+  readonly migration: PluginAssignment | undefined
+}
 
 /** The ordering service of one epoch. */
 interface EpochService {
@@ -41,7 +58,10 @@ interface EpochService {
 export class ConsensusSwitch implements OrderingService {
   readonly failed: Promise<never>
   private readonly failure = Promise.withResolvers<never>()
+  private readonly base: ChannelHost
   private readonly chain: OrderedChain
+  private readonly recovery: ChannelRecovery
+  private readonly migration: PluginAssignment | undefined
   private readonly logger: Logger
   private readonly positions: ChainPositions
   private readonly stopped = new AbortController()
@@ -65,17 +85,15 @@ export class ConsensusSwitch implements OrderingService {
   /** Why the last attempt to fetch blocks failed. */
   private followError: string | undefined
 
-  constructor(
-    private readonly consenter: Consenter,
-    private readonly base: ChannelHost,
-    private readonly support: ChainSupport,
-    private readonly migration: MigrationSupport | undefined,
-  ) {
-    const { channel, environment } = base
-    this.chain = support.chain
+  constructor(private readonly deps: ConsensusSwitchDeps) {
+    const { channel, environment } = deps.host
+    this.base = deps.host
+    this.chain = deps.chain
+    this.recovery = deps.recovery
+    this.migration = deps.migration
     this.failed = handled(this.failure.promise)
     this.logger = environment.logger.child({ subsystem: 'order', channel })
-    this.positions = new ChainPositions(channel, environment, () => support.members())
+    this.positions = new ChainPositions(channel, environment, deps.nodes.members)
     this.storedEpoch = this.chain.epoch.number
     this.chain.onHandover((handover) => this.handOver(handover))
   }
@@ -102,15 +120,15 @@ export class ConsensusSwitch implements OrderingService {
 
   /** Recovers the chain if necessary, and starts the plugin that it names. */
   private async begin(onDelay: () => void): Promise<void> {
-    const { migration, support, stopped } = this
-    if (support.recovery.isDue) {
+    const { migration, recovery, stopped } = this
+    if (recovery.isDue) {
       // A stop waits for this, but not for the plugin's start, which may be blocked.
-      this.loop = support.recovery.fetch(stopped.signal, onDelay)
+      this.loop = recovery.fetch(stopped.signal, onDelay)
       await this.loop
       await this.epochStored
     }
     if (stopped.signal.aborted || this.chain.halted !== undefined || migration?.runs(this.consensusType) === false) return
-    support.recovery.resume(stopped.signal)
+    recovery.resume(stopped.signal)
     // The chain of a node that is new or was retired may end in an earlier epoch of the same plugin. Ordering there would fork it.
     if (migration?.isNewcomer(this.consensusType) === true)
       this.confirmBy = this.base.environment.clock.monotonic() + EPOCH_CONFIRMATION_TIMEOUT_MS
@@ -160,7 +178,7 @@ export class ConsensusSwitch implements OrderingService {
 
   /** A node that only follows the chain is ready while it can fetch blocks. Otherwise its readers must fail over. */
   get notReadyReason(): string | undefined {
-    const recovering = this.support.recovery.notReadyReason
+    const recovering = this.recovery.notReadyReason
     if (recovering !== undefined) return recovering
     if (this.takeoverError !== undefined) return `${this.consensusType} failed to take over: ${this.takeoverError}`
     if (this.active !== undefined) return this.active.service.notReadyReason
@@ -185,7 +203,7 @@ export class ConsensusSwitch implements OrderingService {
     const { epoch } = this.chain
     const isMember = (name: string): boolean => this.migration?.isOrderer(name, epoch.config.consensusType) ?? true
     const fence = new EpochFence(this.base, epoch, isMember)
-    const service = this.consenter.join(fence.host)
+    const service = this.deps.consenter.join(fence.host)
     service.failed.catch((error: Error) => {
       if (!fence.isClosed) this.failure.reject(error)
     })
@@ -196,13 +214,11 @@ export class ConsensusSwitch implements OrderingService {
   private async startService(active: EpochService): Promise<void> {
     const { fence, service } = active
     if (fence.epoch.number > 0)
-      this.base.environment.transport.onMessage(messageService(fence.epoch), this.base.channel, (from, message) => {
-        if (this.support.acceptsMessagesFrom(from.name)) service.receive(from.name, message, this.support.senderIdentity(from))
-      })
-    this.support.recovery.resume(this.stopped.signal)
+      this.base.environment.transport.onMessage(messageService(fence.epoch), this.base.channel, this.deps.nodes.receiver(service))
+    this.recovery.resume(this.stopped.signal)
     await service.start()
     active.isStarted = true
-    if (this.support.recovery.wasEmpty) await this.support.recovery.complete()
+    if (this.recovery.wasEmpty) await this.recovery.complete()
   }
 
   private async stopService({ fence, service }: EpochService): Promise<void> {
@@ -244,7 +260,7 @@ export class ConsensusSwitch implements OrderingService {
     this.retiring.set(last.consensusType, stopping)
   }
 
-  private async run(migration: MigrationSupport): Promise<void> {
+  private async run(migration: PluginAssignment): Promise<void> {
     const { clock } = this.base.environment
     for (let failures = 0; !this.stopped.signal.aborted && this.chain.halted === undefined; ) {
       this.wakeUp = new AbortController()
@@ -267,14 +283,14 @@ export class ConsensusSwitch implements OrderingService {
   }
 
   /** Starts the plugin of the current epoch if it is due. A failure does not halt the chain, which other orderers may need to fetch. */
-  private async takeOver(migration: MigrationSupport): Promise<void> {
+  private async takeOver(migration: PluginAssignment): Promise<void> {
     const { epoch } = this.chain
     if (this.active !== undefined || this.confirmBy !== undefined || this.endedEpoch === epoch.number) return
     if (!migration.runs(this.consensusType)) return
     await this.epochStored
     await this.retiring.get(this.consensusType)
     // The nodes that must be heard depend on the plugin.
-    if (this.support.recovery.isDue) await this.support.recovery.fetch(this.stopped.signal)
+    if (this.recovery.isDue) await this.recovery.fetch(this.stopped.signal)
     if (this.stopped.signal.aborted || this.chain.epoch !== epoch || this.chain.halted !== undefined) return
     try {
       await this.startService(this.join())
@@ -318,7 +334,7 @@ export class ConsensusSwitch implements OrderingService {
       this.endedEpoch = chain.epoch.number
       this.retire()
     }
-    await this.support.catchUp.pull(chain.tip.number + 1, to, this.stopped.signal)
+    await this.deps.catchUp.pull(chain.tip.number + 1, to, this.stopped.signal)
     return true
   }
 }

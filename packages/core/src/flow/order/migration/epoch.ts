@@ -4,7 +4,6 @@ import type { Block } from '@heddle/api/ledger'
 import { ConfigEnvelope, ConsensusType } from '@heddle/api/model'
 import type { OrderingConfig } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
-import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../../channel/config/load-config.ts'
 import { tipOf } from '../block-assembly.ts'
 
@@ -33,22 +32,6 @@ export interface Handover {
   readonly durable: Promise<void>
   /** The last configuration of the epoch that the block ends. */
   readonly previous: OrderingConfig
-}
-
-/** What an orderer knows about the plugins that a channel may move between. */
-export interface MigrationSupport {
-  /** Whether this orderer runs the plugin for a consensus type. Otherwise it only follows the chain. */
-  runs(consensusType: string): boolean
-  /** Whether an orderer is meant to run the plugin for a consensus type. */
-  isOrderer(node: string, consensusType: string): boolean
-  /** Whether the network has other plugins too, and this orderer runs none of them. */
-  isNewcomer(consensusType: string): boolean
-  /**
-   * Checks that the orderers of the plugin that `next` names can take over.
-   *
-   * @throws OrderError ORDER_CONFIG_REFUSED
-   */
-  checkTakeover(next: ChannelConfig): Promise<void>
 }
 
 /**

@@ -1,11 +1,12 @@
 import { BlockRefused } from '@heddle/api/dissemination'
-import { CATCH_UP_ROUNDS, RECOVERY_MAX_EMPTY_PULLS } from '@heddle/api/internal/ordering/limits'
+import { CATCH_UP_ROUNDS } from '@heddle/api/internal/ordering/limits'
 import type { Block } from '@heddle/api/ledger'
 import type { Consenter } from '@heddle/api/ordering-service'
 import { checkBlockSignatures } from '../../../channel/block/block-acceptance.ts'
 import { type Finding, probeChain } from '../../deliver/probe-chain.ts'
 import { tipOf } from '../block-assembly.ts'
 import type { CatchUp } from '../catch-up.ts'
+import { RECOVERY_MAX_EMPTY_PULLS } from './limits.ts'
 import { type ProbeNodesDeps, probeNodes } from './probe-nodes.ts'
 
 export interface ChainSurveyDeps extends ProbeNodesDeps {

@@ -1,13 +1,14 @@
+import type { ChainComparison } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import { sleep } from '@heddle/api/utilities'
+import type { ChainGuard, RecoveryStatus } from '../../../extension-points/chain-guard.ts'
+import { ChainSurvey } from './chain-survey.ts'
 import {
   NEW_CHANNEL_MAX_AGE_MS,
   RECOVERY_FIRST_WARNING_MS,
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
-} from '@heddle/api/internal/ordering/limits'
-import type { ChainComparison, Recovery } from '@heddle/api/ordering-service'
-import { OrderError } from '@heddle/api/ordering-service'
-import { sleep } from '@heddle/api/utilities'
-import { ChainSurvey } from './chain-survey.ts'
+} from './limits.ts'
 import { compareChains } from './probe-nodes.ts'
 import { type EvidenceDeps, expandLost, orderingOf, otherNodes, unlistedPeers } from './recovery-evidence.ts'
 import type { RecoveryOptions, RecoveryRecord } from './recovery-record.ts'
@@ -28,11 +29,10 @@ import {
   type Verdict,
   verdictOn,
 } from './recovery-rule.ts'
-import { describeWait, diverged, type RecoveryStatus, reportOf } from './recovery-status.ts'
+import { describeWait, diverged, reportOf } from './recovery-status.ts'
 import { StartWatch } from './start-watch.ts'
 
 export interface ChannelRecoveryDeps extends EvidenceDeps, RecoveryOptions {
-  readonly isSharedWithFabric?: boolean
   /**
    * Returns the names of all peers that may have the channel. Those that are not among `nodes` are asked, but not awaited. Without it, the
    * orderers run alone, as in a test of a plugin.
@@ -43,7 +43,7 @@ export interface ChannelRecoveryDeps extends EvidenceDeps, RecoveryOptions {
 type Claim = NonNullable<RecoveryStatus['claim']>
 
 /** Gathers the evidence for the rule in recovery-rule.ts, and acts on its verdict. It needs no plugin for that, and follows handovers. */
-export class ChannelRecovery implements Recovery {
+export class ChannelRecovery implements ChainGuard {
   private record: RecoveryRecord | undefined
   /** Set while the rule keeps the plugin from starting. */
   private waiting: { readonly verdict: Verdict; readonly reason: string } | undefined

@@ -2,18 +2,14 @@ import type { IdentityProvider } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
 import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
 import { MIN_SOURCE_BYTES_PER_MS } from '@heddle/api/internal/deliver/limits'
-import {
-  COMPARE_CHAINS_SILENCE_MS,
-  COMPARE_CHAINS_TIMEOUT_MS,
-  RECOVERY_PROBE_TIMEOUT_MS,
-  RECOVERY_RETRY_INTERVAL_MS,
-} from '@heddle/api/internal/ordering/limits'
+import { RECOVERY_PROBE_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
 import type { ChainComparison } from '@heddle/api/ordering-service'
 import { type Environment, sleep } from '@heddle/api/utilities'
 import { type ChainProbeDeps, probeChainEnd } from '../../deliver/probe-chain.ts'
 import { tipOf } from '../block-assembly.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
 import { SourceDeadline } from '../source-deadline.ts'
+import { COMPARE_CHAINS_SILENCE_MS, COMPARE_CHAINS_TIMEOUT_MS, RECOVERY_RETRY_INTERVAL_MS } from './limits.ts'
 
 export interface ProbeNodesDeps {
   readonly channel: string

@@ -1,7 +1,6 @@
 // What an orderer keeps about recovery between its starts, and how a channel gets at it.
 
 import type { Recovery } from '@heddle/api/ordering-service'
-import type { EvidenceDeps } from './recovery-evidence.ts'
 import type { Doubt } from './recovery-rule.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
@@ -31,11 +30,9 @@ export interface ImportRecord {
 }
 
 /** What an orderer's channel knows about recovery. */
-export interface RecoveryOptions extends Pick<EvidenceDeps, 'capabilitiesOf'> {
+export interface RecoveryOptions {
   /** Set if the channel must be recovered before this node orders it. */
   readonly recovery?: RecoveryRecord | undefined
-  /** Returns `recovery` from the orderer's disk, given the height of its ledger before that gets a genesis block. */
-  readonly openRecovery?: (height: number) => Promise<RecoveryRecord | undefined>
   /** Durably records that the orderer has found itself without blocks or votes. Default: the record is kept in memory. */
   readonly recordRecovery?: (stored: StoredRecovery) => Promise<RecoveryRecord>
   /** Keeps the doubt of a provisional verdict durably, or removes it. Default: only this process remembers it. */
@@ -43,6 +40,7 @@ export interface RecoveryOptions extends Pick<EvidenceDeps, 'capabilitiesOf'> {
   /** What `doubts` had at the start. */
   readonly doubt?: Doubt | undefined
   readonly imported?: ImportRecord | undefined
+  readonly isSharedWithFabric?: boolean
   /** Returns the peers that are known only by their addresses, under the names that `peerAt` gives them. Default: none. */
   readonly unlistedPeers?: () => readonly string[]
   /** Restarts the orderer, since a plugin need not be able to open a channel twice. Default: the channel stays halted. */

@@ -1,31 +1,7 @@
 import { OrderError } from '@heddle/api/ordering-service'
+import type { ChainConflict, RecoveryStatus } from '../../../extension-points/chain-guard.ts'
 import type { ChainSurvey } from './chain-survey.ts'
 import type { Evidence, Need, Verdict } from './recovery-rule.ts'
-
-/** Why an orderer does not trust its own chain yet, and the verdict of the recovery rule. */
-export interface RecoveryStatus {
-  /** `requested`: an operator has run `heddle channel recover`. Otherwise the orderer was `restored`, runs from a `copied` folder, or has started with an `empty` ledger. */
-  readonly cause: 'requested' | 'restored' | 'copied' | 'empty'
-  /** The nodes that the operator has given up. */
-  readonly lost: readonly string[]
-  /** The nodes that have yet to show their chains. It is empty once only the ordering plugin waits, for example for the other consenters. */
-  readonly waitingFor: readonly string[]
-  /** Whether the orderer has no node left to ask that could settle the matter, so that the operator must state the peers' height. */
-  readonly needsHeight: boolean
-  /** Whether a node is ahead, but has pruned the blocks that the orderer needs next. */
-  readonly needsPrunedBlocks?: boolean | undefined
-  /** The height that the operator has stated, if any. */
-  readonly statedHeight?: number | undefined
-  /** The greatest height beyond the orderer's own that a node has claimed without proof. */
-  readonly claim?: { readonly node: string; readonly height: number } | undefined
-}
-
-/** Where the chain of a halted orderer parts from that of other nodes. */
-export interface ChainConflict {
-  /** The first block that differs. */
-  readonly block: number
-  readonly nodes: readonly string[]
-}
 
 /** Returns the fields of a status that report a verdict. */
 export function reportOf(verdict: Verdict): Pick<RecoveryStatus, 'waitingFor' | 'needsHeight' | 'needsPrunedBlocks'> {
@@ -71,10 +47,4 @@ export function describeWait(
 export function diverged(channel: string, { block, nodes }: ChainConflict): OrderError {
   const message = `the chain of ${nodes.join(', ')} contradicts that of this orderer from block ${block} on, and both are signed`
   return new OrderError('ORDER_CHAIN_DIVERGED', message, { channel, block, nodes })
-}
-
-/** Returns the conflict that an error reports, if it says where the chains part. */
-export function conflictIn(error: Error | undefined): ChainConflict | undefined {
-  const { block, nodes } = error instanceof OrderError && error.code === 'ORDER_CHAIN_DIVERGED' ? error.data : ({} as never)
-  return typeof block === 'number' && Array.isArray(nodes) ? { block, nodes } : undefined
 }

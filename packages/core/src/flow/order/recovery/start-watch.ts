@@ -1,6 +1,6 @@
-import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '@heddle/api/internal/ordering/limits'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { ChainSurvey, type ChainSurveyDeps } from './chain-survey.ts'
+import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from './limits.ts'
 import { type Evidence, NO_LOSS, type Verdict, verdictOn } from './recovery-rule.ts'
 import { diverged } from './recovery-status.ts'
 

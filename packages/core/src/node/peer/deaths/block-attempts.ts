@@ -2,10 +2,10 @@ import type { Retrier } from '@heddle/api/internal/concurrency/retrier'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Environment, Timer } from '@heddle/api/utilities'
 import { Mutex } from '@heddle/api/utilities'
+import type { CommitGuard } from '../../../extension-points/commit-guard.ts'
 import { NodeError } from '../../errors.ts'
-import { ATTEMPT_OUTAGE_CHECK_MS } from '../../limits.ts'
-
 import { type DeathRecord, isFatal, writeDeaths } from './death-record.ts'
+import { ATTEMPT_OUTAGE_CHECK_MS } from './limits.ts'
 
 export const AttemptTurnsToken = coreToken<AttemptTurns>('AttemptTurns')
 
@@ -50,7 +50,7 @@ export interface BlockAttemptsDeps {
  * block, whose record would halt the channel, runs alone. While any record awaits its next attempt, every block of every channel is an
  * attempt, so that the process commits nothing else when it dies for the last time.
  */
-export class BlockAttempts {
+export class BlockAttempts implements CommitGuard {
   private readonly deps: BlockAttemptsDeps
   private readonly writes = new Mutex()
   private record: DeathRecord | undefined

@@ -1,6 +1,6 @@
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import { type Disk, readFile } from '@heddle/api/utilities'
-import { MAX_DEATHS_AT_BLOCK } from '../../limits.ts'
+import { MAX_DEATHS_AT_BLOCK } from './limits.ts'
 
 const FORMAT = 1
 

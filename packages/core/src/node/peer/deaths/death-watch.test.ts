@@ -2,9 +2,9 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { manualClock, silentLogger } from '@heddle/api/utilities'
 import { MemoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { describe, expect, it } from 'vitest'
-import { ATTEMPT_OUTAGE_CHECK_MS } from '../../limits.ts'
 import { AttemptTurns, type BlockAttempts } from './block-attempts.ts'
 import { DeathWatch } from './death-watch.ts'
+import { ATTEMPT_OUTAGE_CHECK_MS } from './limits.ts'
 
 const HEIGHT = 10
 const PIPELINE_BLOCKS = 3

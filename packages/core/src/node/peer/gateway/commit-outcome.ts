@@ -52,7 +52,7 @@ export async function committedBefore(peer: PeerChannel, transactionId: string):
 export function unlessSubmitted(peer: PeerChannel, { transactionId }: ProposalCall, error: unknown): unknown {
   if (!(error instanceof EndorseError) || error.data.status === undefined) return error
   const isExpected = peer.committer.notifier.outcome(transactionId) !== undefined
-  if (!isExpected && peer.holds.table.get(transactionId)?.state !== 'ordering') return error
+  if (!isExpected && !peer.conflicts.isOrdering(transactionId)) return error
   const message = `transaction ${transactionId} has been submitted already`
   const details = [{ node: peer.node, mspId: peer.mspId, code: 'ENDORSER_DUPLICATE_TRANSACTION', message }]
   return new EndorseError('ENDORSE_REFUSED', message, { transactionId, stage: 'first', details }, { cause: error })

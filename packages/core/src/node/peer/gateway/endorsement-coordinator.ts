@@ -8,6 +8,7 @@ import type { ErrorData } from '@heddle/api/utilities'
 import type { PreparedTransaction, ProposalCall } from '@heddle/client/internal/gateway/connection'
 import { EndorseError, EvaluateError } from '@heddle/client/internal/gateway/errors'
 import { checkSubmittable } from '@heddle/client/internal/gateway/prepared-transaction'
+import type { HeldProposal } from '../../../extension-points/conflict-avoidance.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
 import { farBehindAmong } from '../../far-behind.ts'
@@ -21,7 +22,6 @@ import type { Endorsed } from './endorser-outcome.ts'
 import { evaluateAtAny } from './evaluation.ts'
 import { HeightBarrier } from './height-barrier.ts'
 import { MAX_ENDORSE_ROUNDS, SLOW_ENDORSER_MS } from './limits.ts'
-import { ProposalHold } from './proposal-hold.ts'
 
 /** A reported height that the lagging peers did not reach in time. */
 interface UnreachedHeight {
@@ -93,8 +93,7 @@ export class EndorsementCoordinator {
         { transactionId: call.transactionId, details: [] },
         { cause: notYetMember },
       )
-    const isHeld = peer.holds.isEnabled && call.avoidConflicts !== false
-    const hold = isHeld ? new ProposalHold(peer, call, proposal, signal) : undefined
+    const hold = peer.conflicts.hold(call, proposal, signal)
     try {
       const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold))
       checkSubmittable(call, transaction, peer)
@@ -112,7 +111,7 @@ export class EndorsementCoordinator {
     peer: PeerChannel,
     call: ProposalCall,
     proposal: ParsedProposal,
-    hold: ProposalHold | undefined,
+    hold: HeldProposal | undefined,
   ): Promise<readonly Endorsed[]> {
     let endorsers = this.endorsers()
     let lag = this.lag(endorsers)
@@ -149,7 +148,8 @@ export class EndorsementCoordinator {
         await this.reach(barrier, call, behind, lag!.height)
         continue
       }
-      if (hold !== undefined && (await hold.isOutdatedAfterWait(collected.first, committed))) {
+      const { candidate, response } = collected.first
+      if (hold !== undefined && (await hold.isOutdatedAfterWait(candidate.endpoint, response.payload, committed))) {
         // The endorsers are not to blame for the time so far, and may lack the block that ended the wait.
         round = 0
         disagreeingSince = undefined

@@ -2,6 +2,7 @@ import type { Identity } from '@heddle/api'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import { chooseSigners } from '../../../channel/policy/choose-signers.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
+import type { InteropRules } from '../../../extension-points/interop-rules.ts'
 import { metadataKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { type Collection, collectionOf, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import { findRunning } from '../../peer-state.ts'
@@ -22,7 +23,8 @@ interface Requirement {
   readonly collection?: Collection
 }
 
-type ForecastChannel = Pick<PeerChannel, 'mspId' | 'config' | 'readOnlyReason'> & {
+type ForecastChannel = Pick<PeerChannel, 'mspId' | 'config'> & {
+  readonly interop: Pick<InteropRules, 'readOnlyReason'>
   readonly ledger: Pick<PeerChannel['ledger'], 'state'>
 }
 
@@ -42,7 +44,8 @@ export class EndorsementForecaster {
   }
 
   private async read(): Promise<GatewayObservation> {
-    const { config, ledger, readOnlyReason } = this.peer
+    const { config, ledger } = this.peer
+    const { readOnlyReason } = this.peer.interop
     if (this.policies?.isBoundTo(config) !== true) this.policies = new GatewayPolicies(config)
     const names = readOnlyReason === undefined ? await this.chaincodeNames() : []
     const requirements: Requirement[] = []

@@ -154,7 +154,7 @@ export class EndorsementPlanner {
     if (ordered[0] !== undefined) collector.start(ordered[0])
     // The salts of private records derive from the proposal's signature, so an outsider gets it only once the plan needs that peer.
     // On Fabric's peers, nothing else may protect a salt, and any chaincode can reach a collection through a call.
-    const early = peer.committer.fabric === undefined ? (likely ?? []) : []
+    const early = peer.interop.hasForeignNodes ? [] : (likely ?? [])
     const declared = await this.policiesOf(peer).declaredCollections(peer.ledger.state, call.chaincode)
     for (const candidate of membersOf(declared, early)) collector.start(candidate)
     const gathered = await collector.gather(ordered, (usable, failures) => {

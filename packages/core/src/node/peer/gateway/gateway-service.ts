@@ -8,7 +8,7 @@ import type { Block } from '@heddle/api/ledger'
 import { TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex, decoded } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
-import { messageOf } from '@heddle/api/utilities'
+import { messageOf, realClock } from '@heddle/api/utilities'
 import type {
   BlockWithWriteSets,
   ChaincodeEvent,
@@ -95,20 +95,21 @@ export class GatewayService implements GatewayConnection {
       const peer = this.peer(call.channel)
       if (peer === undefined)
         throw new EndorseError('ENDORSE_UNAVAILABLE', ...this.noPeerError(call.channel, { transactionId: call.transactionId }))
-      const { readOnlyReason } = peer
+      const { readOnlyReason } = peer.interop
       if (readOnlyReason !== undefined)
         throw new EndorseError('ENDORSE_REFUSED', readOnlyReason, {
           transactionId: call.transactionId,
           stage: 'first',
           details: [{ node: peer.node, mspId: peer.mspId, message: readOnlyReason }],
         })
-      const startedAt = peer.holds.clock.monotonic()
+      const clock = realClock(peer.environment.clock)
+      const startedAt = clock.monotonic()
       try {
         return await this.service(call.channel).coordinator.endorse(peer, call, signal)
       } catch (error) {
         // If the peer stopped while its state was being read or the proposal was held, fail over to the next one.
         if (error instanceof EndorseError || peer.running) throw unlessSubmitted(peer, call, error)
-        call = { ...call, timeout: (call.timeout ?? DEFAULT_TIMEOUTS.endorse) - (peer.holds.clock.monotonic() - startedAt) }
+        call = { ...call, timeout: (call.timeout ?? DEFAULT_TIMEOUTS.endorse) - (clock.monotonic() - startedAt) }
       }
     }
   }
@@ -124,7 +125,7 @@ export class GatewayService implements GatewayConnection {
       return
     }
     peer.committer.notifier.expect(transactionId)
-    const claim = peer.holds.table.submitted(transactionId, call.payload)
+    const abandon = peer.conflicts.submitted(transactionId, call.payload)
     try {
       const isCommitted = () => committedBefore(peer, transactionId)
       const ordered = await submitter.submit(call, signal, isCommitted, peer.config.sequence, peer.committed)
@@ -139,7 +140,7 @@ export class GatewayService implements GatewayConnection {
       )
         await assertOrdered(peer, call, ordered.blockNumber)
     } catch (error) {
-      peer.holds.table.end([claim], 'abandoned')
+      abandon?.()
       // The envelope was rejected, so no future block may report it. The transaction may nevertheless be in the ledger
       // already.
       await committedBefore(peer, transactionId)

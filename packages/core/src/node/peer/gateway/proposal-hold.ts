@@ -2,11 +2,12 @@ import { addAbortListener } from 'node:events'
 import { acceptedSigner } from '@heddle/api/internal/channel/preverify'
 import { decodeChaincodeAction, decodeProposalResponsePayload } from '@heddle/api/internal/model/hot-codec'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
-import { type TxRwSet } from '@heddle/api/ledger'
+import type { TxRwSet } from '@heddle/api/ledger'
 import { decoded, decodeTxRwSet } from '@heddle/api/model'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
 import { EndorseError } from '@heddle/client/internal/gateway/errors'
 import { DEFAULT_TIMEOUTS } from '@heddle/client/internal/gateway/options'
+import type { HeldProposal } from '../../../extension-points/conflict-avoidance.ts'
 import type { ParsedProposal } from '../../../flow/endorse/proposal.ts'
 import { cachedDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { BlockState } from '../../../flow/validate/block-state.ts'
@@ -15,12 +16,12 @@ import { RangeBudget } from '../../../flow/validate/range-queries.ts'
 import { UpdateBatch } from '../../../flow/validate/update-batch.ts'
 import { footprintOf } from '../holds/footprint.ts'
 import type { KeyClaim } from '../holds/hold-table.ts'
+import type { KeyHolds } from '../holds/key-holds.ts'
 import { MAX_FOOTPRINT_KEYS, MAX_SIMULATIONS, MAX_TIMEOUT_MS, WAIT_SHARE } from '../holds/limits.ts'
 import type { PeerChannel } from '../peer-channel.ts'
-import type { Endorsed } from './endorser-outcome.ts'
 
 /** Holds one proposal while a transaction that conflicts with it is in flight. When that is not possible, the proposal proceeds. */
-export class ProposalHold {
+export class ProposalHold implements HeldProposal {
   private readonly startedAt: number
   /** When a wait must end, so that the proposal can still be endorsed. */
   private deadline = 0
@@ -28,41 +29,39 @@ export class ProposalHold {
   private claim: KeyClaim | undefined
 
   constructor(
+    private readonly holds: KeyHolds,
     private readonly peer: PeerChannel,
     private readonly call: ProposalCall,
     private readonly proposal: ParsedProposal,
     private readonly signal: AbortSignal | undefined,
   ) {
-    this.startedAt = peer.holds.clock.monotonic()
+    this.startedAt = holds.clock.monotonic()
   }
 
-  /**
-   * Waits until no transaction in flight conflicts with a simulation. Resolves with whether the proposal should be simulated again, because
-   * what it read has changed.
-   *
-   * @param height the peer's height when the simulation began
-   * @throws EndorseError ENDORSE_TIMEOUT if the client has canceled the call; NodeError if the peer has stopped
-   */
-  async isOutdatedAfterWait({ candidate: { endpoint }, response }: Endorsed, height: number): Promise<boolean> {
+  async isOutdatedAfterWait(
+    endorser: { readonly node: string; readonly mspId: string },
+    payload: Uint8Array,
+    height: number,
+  ): Promise<boolean> {
     const { peer, proposal } = this
-    const { table, clock } = peer.holds
-    const rwset = applicationResults(response.payload)
+    const { table, clock } = this.holds
+    const rwset = applicationResults(payload)
     const footprint = rwset && footprintOf(rwset)
     if (rwset === undefined || footprint === undefined) {
       this.release()
       return false
     }
-    const mayOpen = this.claim === undefined && (endpoint.mspId === peer.mspId || (await this.isGenuine()))
+    const mayOpen = this.claim === undefined && (endorser.mspId === peer.mspId || (await this.isGenuine()))
     this.checkRunning()
     if (mayOpen) this.open()
     const { claim } = this
     if (claim === undefined) return false
-    const waiting = table.acquire(claim, footprint, proposal.bytes.length + 2 * response.payload.length)
+    const waiting = table.acquire(claim, footprint, proposal.bytes.length + 2 * payload.length)
     if (waiting !== undefined) await this.wait(claim, waiting)
     if (this.isCanceled) throw new EndorseError('ENDORSE_TIMEOUT', 'the call was canceled', { transactionId: proposal.txId })
     this.checkRunning()
     if (claim.state !== 'endorsing' && (waiting === undefined || clock.monotonic() >= this.deadline)) return false
-    if (peer.committed === height && endpoint.node === peer.node) return false
+    if (peer.committed === height && endorser.node === peer.node) return false
     if (!(await this.isOutdated(rwset).catch(() => false))) return false
     if (++this.simulations <= MAX_SIMULATIONS && clock.monotonic() < this.deadline) return true
     this.release()
@@ -72,11 +71,11 @@ export class ProposalHold {
   /** Keeps the keys while the client signs and submits the transaction. */
   endorsed(payload: Uint8Array): void {
     if (this.isCanceled) this.release()
-    else if (this.claim !== undefined) this.peer.holds.table.endorsed(this.claim, payload)
+    else if (this.claim !== undefined) this.holds.table.endorsed(this.claim, payload)
   }
 
   release(): void {
-    this.peer.holds.table.end([this.claim], 'withdrawn')
+    this.holds.table.end([this.claim], 'withdrawn')
   }
 
   /** The gateway then holds the proposal at another peer. */
@@ -101,7 +100,8 @@ export class ProposalHold {
   }
 
   private open(): void {
-    const { holds, config, mspId } = this.peer
+    const { holds } = this
+    const { config, mspId } = this.peer
     const creator = acceptedSigner(config.membership, this.proposal.creator)
     if (creator === undefined) return
     const timeout = Math.min(this.call.timeout ?? DEFAULT_TIMEOUTS.endorse, MAX_TIMEOUT_MS)
@@ -113,7 +113,7 @@ export class ProposalHold {
   }
 
   private async wait(claim: KeyClaim, waiting: Promise<void>): Promise<void> {
-    const { holds } = this.peer
+    const { holds } = this
     const { cancellation } = this.call
     const since = holds.clock.monotonic()
     const giveUp = (): void => {

@@ -1,7 +1,7 @@
 import { hashedNamespace } from '@heddle/api/internal/model/namespace'
 import type { NsRwSet, TxRwSet } from '@heddle/api/ledger'
+import type { KeyView } from '../../../extension-points/conflict-avoidance.ts'
 import { keyOfHash } from '../../../flow/validate/block-state.ts'
-import type { KeyView } from './hot-key.ts'
 import { KEY_BYTES, MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'
 
 /** What a transaction reads and writes, in all chaincodes and collections. Each key starts with its namespace. */

@@ -6,8 +6,16 @@ import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { memberOf } from '../../../channel/policy/signed-data.ts'
 import type { TrustedMember } from '../../../flow/private-data/collections.ts'
 import type { EndorserEndpoint } from '../../directory.ts'
-import type { MspChange } from '../../status/channel-status.ts'
 import { changedFields } from './signed-msp-change.ts'
+
+/** A change of a member's MSP that its administrators did not sign. It gives no access to a peer's private data until that peer accepts it. */
+export interface MspChange {
+  readonly mspId: string
+  /** The SHA-256 of the new definition in hex, by which an administrator accepts exactly this one. */
+  readonly fingerprint: string
+  /** The fields of the MSP that differ from the definition that the peer trusts, such as `rootCerts`. */
+  readonly fields: readonly string[]
+}
 
 /** Decides who may get private values under one channel config. Every path on which such values leave a peer asks it. */
 export class MspTrust {

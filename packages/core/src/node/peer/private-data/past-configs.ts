@@ -2,18 +2,15 @@ import type { IdentityProvider } from '@heddle/api'
 import type { Block } from '@heddle/api/ledger'
 import { TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex, ConfigEnvelope, HeaderType } from '@heddle/api/model'
-import type { Disk } from '@heddle/api/utilities'
 import { lastConfigOf } from '../../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../../channel/config/load-config.ts'
 import type { PeerLedger } from '../../../flow/commit/peer-ledger.ts'
 import { intactBlock } from '../intact-block.ts'
-import { retainedSnapshot } from '../snapshots/base.ts'
 
 /** An open ledger, with its current config and the number of the block that carried it. */
 export interface ConfiguredLedger {
   readonly ledger: PeerLedger
-  readonly disk: Disk
   readonly provider: IdentityProvider
   readonly config: ChannelConfig
   readonly configBlock: number
@@ -52,7 +49,7 @@ export function* configsIn(
  * leaves a gap.
  */
 export async function* pastConfigs(
-  { ledger, disk, provider, config, configBlock, anchors = [] }: ConfiguredLedger,
+  { ledger, provider, config, configBlock, anchors = [] }: ConfiguredLedger,
   since: number,
 ): AsyncGenerator<ConfigStep> {
   const numbers = [configBlock]
@@ -65,9 +62,9 @@ export async function* pastConfigs(
   if (sequence > since)
     for (const block of anchors) if (block.number < ledger.first) yield* configsIn(block, flagsOf(block), config, provider)
   if (sequence > since && numbers.at(-1)! > (ledger.base?.block ?? 0)) {
-    const base = await retainedSnapshot(disk, ledger.channel)
+    const base = ledger.baseContent
     if (base === undefined) numbers.push(0)
-    else yield await base.check(provider)
+    else yield { config: await base.config(provider) }
   }
   for (const number of new Set(numbers.reverse())) {
     const block = await intactBlock(ledger, number)

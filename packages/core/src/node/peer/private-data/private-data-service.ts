@@ -5,6 +5,7 @@ import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/ledger'
 import { implicitCollectionOwner } from '@heddle/api/ledger'
 import { type Environment, FairPool } from '@heddle/api/utilities'
+import type { InteropRules } from '../../../extension-points/interop-rules.ts'
 import { pastCollections, touchesDefinitions } from '../../../flow/commit/collection-history.ts'
 import { MAX_STREAMED_BYTES, MIN_COUNTED_BLOCK_BYTES, RESERVED_BLOCK_BYTES } from '../../../flow/deliver/limits.ts'
 import { findCollection, isCollectionMember, readCollection } from '../../../flow/private-data/collections.ts'
@@ -33,6 +34,7 @@ export class PrivateDataService {
     private readonly trustedMsps: TrustedMsps,
     private readonly options: PrivateDataOptions,
     environment: Environment,
+    interop: InteropRules,
   ) {
     this.twoCopies =
       options.twoCopies &&
@@ -42,7 +44,7 @@ export class PrivateDataService {
         peers: options.peers,
         membership: () => committer.config.membership,
       })
-    this.server = new PrivateDataServer(exchange, committer, () => this.trust, environment)
+    this.server = new PrivateDataServer(exchange, committer, () => this.trust, environment, interop)
     this.reconciler = new Reconciler(exchange, environment.clock)
     committer.onCommit((block, validated) => this.committed(block, validated))
   }

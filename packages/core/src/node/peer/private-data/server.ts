@@ -7,6 +7,7 @@ import { decoded, defaultDecodeLimits, MSPRoleType, sha256 } from '@heddle/api/m
 import type { RemoteNode } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import { sleep } from '@heddle/api/utilities'
+import type { InteropRules } from '../../../extension-points/interop-rules.ts'
 import { type HashedWriteSet, hashedWriteSets } from '../../../flow/private-data/block-writes.ts'
 import { type Collection, isCollectionMember, type TrustedMember } from '../../../flow/private-data/collections.ts'
 import { findCopy, mayHaveCopies } from '../../../flow/private-data/copies.ts'
@@ -53,9 +54,10 @@ export class PrivateDataServer {
 
   constructor(
     private readonly exchange: PeerExchange,
-    private readonly committer: Pick<Committer, 'config' | 'committed' | 'reach' | 'fabric'>,
+    private readonly committer: Pick<Committer, 'config' | 'committed' | 'reach'>,
     private readonly trust: () => MspTrust,
     private readonly environment: Pick<Environment, 'clock' | 'transport'>,
+    private readonly interop: Pick<InteropRules, 'hasForeignNodes'>,
   ) {}
 
   start(): void {
@@ -158,7 +160,7 @@ export class PrivateDataServer {
   private isPeer({ identity, membership }: TrustedMember): boolean {
     if (membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.PEER))) return true
     // Fabric's networks often have MSPs without roles, in which any member may act as a peer.
-    return this.committer.fabric !== undefined && mayHaveRole(membership, identity, 'peer')
+    return this.interop.hasForeignNodes && mayHaveRole(membership, identity, 'peer')
   }
 
   /** Answers a pull. This is the only place from which values leave the peer for another one. */

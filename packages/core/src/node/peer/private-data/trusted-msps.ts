@@ -30,6 +30,7 @@ interface TrustRecord {
 }
 
 export interface TrustedMspsDeps extends ConfiguredLedger {
+  readonly disk: Disk
   readonly logger: Logger
   /** The later config block with which the organization has joined, if any. */
   readonly joinBlock?: Block | undefined

@@ -6,14 +6,14 @@ import { BlockMetadataIndex, DecodeError } from '@heddle/api/model'
 import type { CommitEvent, Service } from '@heddle/api/service'
 import type { Counter, Environment, Gauge, Logger } from '@heddle/api/utilities'
 import { backoffDelay, messageOf, sleep, systemClock, withJitter } from '@heddle/api/utilities'
+import type { LedgerReader } from '../ledger-reader.ts'
+import { CheckpointFile } from './checkpoint-file.ts'
 import {
   SERVICE_CHECKPOINT_INTERVAL_MS,
   SERVICE_INITIAL_BACKOFF_MS,
   SERVICE_MAX_BACKOFF_MS,
   SERVICE_STOP_TIMEOUT_MS,
-} from '../../limits.ts'
-import type { LedgerReader } from '../ledger-reader.ts'
-import { CheckpointFile } from './checkpoint-file.ts'
+} from './limits.ts'
 import type { ServiceProgress } from './service.ts'
 
 export interface CommitFeedDeps {

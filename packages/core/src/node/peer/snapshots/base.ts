@@ -1,10 +1,13 @@
 // A ledger whose chain does not start at block 0 consists of a base snapshot and the blocks after it. The peer keeps its own copy of
 // that snapshot, because the state and the index of transaction IDs can be rebuilt only from both.
 
+import type { BlockStore } from '@heddle/api/block-store'
 import { readCheckedJson, writeCheckedJson } from '@heddle/api/internal/files/checked-json'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import type { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
+import type { LedgerBase } from '../../../extension-points/ledger-base.ts'
+import { assertSupportsSnapshots } from '../../../flow/snapshot/errors.ts'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
 
 /** A copy of the snapshot's commit hash, which has no checksum in Fabric's format. All later commit hashes depend on it. */
@@ -68,6 +71,26 @@ export async function retainFork(
   const folder = `${baseFolder(content.channel)}/0`
   await writeFolder(disk, folder, (temporary) => writeSnapshot(disk, temporary, content, progress))
   return openStoredSnapshot(disk, folder)
+}
+
+/**
+ * Returns a retained snapshot as the base of a ledger.
+ *
+ * @param onImport called with the number of keys that a restore has written so far; it may throw to abort
+ * @throws SnapshotError SNAPSHOT_UNSUPPORTED
+ */
+export function asBase(snapshot: SnapshotReader, blocks: BlockStore, onImport?: (keys: number) => void): LedgerBase {
+  assertSupportsSnapshots(blocks)
+  return {
+    info: snapshot.info,
+    transactionIds: () => snapshot.transactionIds(),
+    config: async (provider) => (await snapshot.check(provider)).config,
+    nodeLists: () => snapshot.nodeLists(),
+    async restore(state, privateStore) {
+      const { restoreState } = await import('../../../flow/snapshot/restore-state.ts')
+      await restoreState(snapshot, state, onImport, privateStore)
+    },
+  }
 }
 
 function baseFolder(channel: string): string {

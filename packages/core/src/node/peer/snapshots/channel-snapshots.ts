@@ -1,17 +1,30 @@
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
-import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
+import type { HistoryStore } from '@heddle/api/internal/ports/history'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { type Disk, type Environment, type Logger, Mutex } from '@heddle/api/utilities'
+import type { SnapshotInfo } from '../../../extension-points/ledger-base.ts'
 import { chaincodeWithoutHistory } from '../../../flow/commit/collection-history.ts'
-import { assertSupportsSnapshots, type PeerLedger, PeerLedgerToken } from '../../../flow/commit/peer-ledger.ts'
-import { SnapshotError } from '../../../flow/snapshot/errors.ts'
-import type { SnapshotInfo } from '../../../flow/snapshot/format.ts'
+import type { PeerLedger } from '../../../flow/commit/peer-ledger.ts'
+import { assertSupportsSnapshots, SnapshotError } from '../../../flow/snapshot/errors.ts'
+import { ledgerView } from '../../../flow/snapshot/ledger-view.ts'
 import type { SnapshotContent } from '../../../flow/snapshot/snapshot-writer.ts'
-import { inject, injectable } from '../../../injection.ts'
-import { MAX_SNAPSHOT_REQUESTS } from '../../limits.ts'
-import { type Committer, CommitterToken } from '../committer.ts'
-import { numbersIn, retainSnapshot } from './base.ts'
+import type { Committer } from '../committer.ts'
+import { asBase, numbersIn, retainSnapshot } from './base.ts'
 import { LedgerSnapshot, type SnapshotProgress } from './ledger-snapshot.ts'
+import { MAX_SNAPSHOT_REQUESTS } from './limits.ts'
 import { progressLog } from './progress-log.ts'
+
+interface ChannelSnapshotsDeps {
+  readonly channel: string
+  readonly environment: Environment
+  readonly ledger: PeerLedger
+  readonly history: HistoryStore
+  readonly committer: Committer
+  /** Returns the service plugins with the number of blocks that each has handled. */
+  services(): readonly { readonly name: string; readonly height: number }[]
+  /** Returns whether a snapshot has what the blocks give. */
+  isGenuine(snapshot: SnapshotInfo): Promise<boolean>
+}
 
 export const ChannelSnapshotsToken = coreToken<ChannelSnapshots>('ChannelSnapshots')
 
@@ -21,8 +34,10 @@ export const ChannelSnapshotsToken = coreToken<ChannelSnapshots>('ChannelSnapsho
  *
  * As in Fabric, a snapshot is in `snapshots/completed/CHANNEL/BLOCK` of the peer's folder. It stays there until an operator deletes it.
  */
-@injectable()
 export class ChannelSnapshots {
+  private readonly channel: string
+  private readonly ledger: PeerLedger
+  private readonly committer: Committer
   private readonly disk: Disk
   private readonly logger: Logger
   private readonly log: (progress: SnapshotProgress) => void
@@ -35,21 +50,16 @@ export class ChannelSnapshots {
   private readonly stopping = new AbortController()
   private readonly stages = new Map<SnapshotProgress['stage'], SnapshotProgress>()
   private holdsCommits = false
-  /** @internal Returns the service plugins with the number of blocks that each has handled. */
-  services: () => readonly { readonly name: string; readonly height: number }[] = () => []
-  /** @internal Scrubs the ledger, and returns whether a snapshot has what the blocks give. */
-  scrub: (snapshot: SnapshotInfo) => Promise<boolean> = async () => true
 
   /** @internal */
-  constructor(
-    @inject(PortTokens.ChannelName) private readonly channel: string,
-    @inject(PortTokens.Environment) { disk, clock, logger }: Environment,
-    @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
-    @inject(CommitterToken) private readonly committer: Committer,
-  ) {
-    this.disk = disk
-    this.logger = logger.child({ subsystem: 'snapshot', channel })
-    this.log = progressLog(clock, this.logger)
+  constructor(private readonly deps: ChannelSnapshotsDeps) {
+    const { channel, environment } = deps
+    this.channel = channel
+    this.ledger = deps.ledger
+    this.committer = deps.committer
+    this.disk = environment.disk
+    this.logger = environment.logger.child({ subsystem: 'snapshot', channel })
+    this.log = progressLog(environment.clock, this.logger)
   }
 
   /** @internal Resumes the requests of an earlier run. Call it before the channel receives blocks. */
@@ -163,7 +173,7 @@ export class ChannelSnapshots {
           at,
         )
       if (at <= (ledger.base?.block ?? -1)) return ledger.first
-      const behind = this.services().find(({ height }) => height <= at)
+      const behind = this.deps.services().find(({ height }) => height <= at)
       if (behind !== undefined)
         throw new SnapshotError('SNAPSHOT_BUSY', `service ${behind.name} has yet to handle block ${behind.height}`, { ...behind })
       const snapshot = LedgerSnapshot.readerOf(await this.open(at))
@@ -171,7 +181,7 @@ export class ChannelSnapshots {
       if (own === undefined || snapshot.info.channel !== channel || snapshot.info.blockHash !== hex(own.hash()))
         throw new SnapshotError('SNAPSHOT_FOREIGN', `${snapshot.source.place} is not a snapshot of this ledger`, { block: at })
       // The snapshot is a copy of the state, and is about to replace the only thing that can show damage in it.
-      if (!(await this.scrub(snapshot.info))) {
+      if (!(await this.deps.isGenuine(snapshot.info))) {
         const folder = this.folder('completed', at)
         await this.disk.remove(`${folder}.damaged`)
         await this.disk.rename(folder, `${folder}.damaged`)
@@ -182,7 +192,7 @@ export class ChannelSnapshots {
       if (!(await ledger.privateData.eraseThrough(at)))
         throw new SnapshotError('SNAPSHOT_BUSY', `private data that was purged up to block ${at} is not erased yet; try again`)
       const base = await this.tracking('copying', (report) => retainSnapshot(this.disk, snapshot, () => report(0)))
-      await committer.betweenCommits(() => ledger.startAfter(base))
+      await committer.betweenCommits(() => ledger.startAfter(asBase(base, ledger.blocks)))
       await this.pruneHistory()
       this.logger.info({ first: ledger.first }, 'pruned the blocks below a snapshot')
       return ledger.first
@@ -251,7 +261,7 @@ export class ChannelSnapshots {
       const message = `the state predates snapshots and lacks the collection history of ${chaincode}; rebuild the state first`
       throw new SnapshotError('SNAPSHOT_UNSUPPORTED', message, { chaincode })
     }
-    const view = await ledger.view()
+    const view = await ledgerView(ledger)
     const content = { ...view.content, config: this.committer.config }
     const written = this.writeMutex.run(() => this.write(content).finally(view.release)).finally(() => inFlight.delete(block))
     inFlight.set(block, written)
@@ -275,11 +285,14 @@ export class ChannelSnapshots {
     return this.open(block)
   }
 
-  /** The next start tries again after a failure. */
-  private pruneHistory(): Promise<void> {
-    return this.ledger
-      .pruneHistory(this.stopping.signal)
-      .catch((err: unknown) => this.logger.warn({ err }, 'failed to free the history of the pruned blocks'))
+  /** Frees the history of the blocks that the ledger no longer has. The next start tries again after a failure. */
+  private async pruneHistory(): Promise<void> {
+    const { first } = this.ledger
+    try {
+      if (first > 0) await this.deps.history.prune?.(first, this.stopping.signal)
+    } catch (err) {
+      this.logger.warn({ err }, 'failed to free the history of the pruned blocks')
+    }
   }
 
   /** Publishes the progress of `work`, and aborts it when the peer stops. */

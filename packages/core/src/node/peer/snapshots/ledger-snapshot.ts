@@ -1,4 +1,4 @@
-import type { SnapshotInfo } from '../../../flow/snapshot/format.ts'
+import type { SnapshotInfo } from '../../../extension-points/ledger-base.ts'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
 
 /** How far a peer is with a snapshot. */

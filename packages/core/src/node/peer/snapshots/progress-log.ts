@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '@heddle/api/utilities'
-import { SNAPSHOT_LOG_INTERVAL_MS } from '../../limits.ts'
 import type { SnapshotProgress } from './ledger-snapshot.ts'
+import { SNAPSHOT_LOG_INTERVAL_MS } from './limits.ts'
 
 /** Returns a function that logs progress at a limited rate. */
 export function progressLog(clock: Clock, logger: Logger): (progress: SnapshotProgress) => void {
