@@ -31,7 +31,7 @@ export interface Disk {
   exists(path: string): Promise<boolean>
   /**
    * Returns the sorted names (not paths) of a folder's entries, or an empty list if the folder does not exist. A disk on the file system omits
-   * what other programs leave there: hidden entries, `lost+found`, and backups such as `NAME~` and `NAME.bak`. Do not give your files such names.
+   * what other programs leave there: hidden entries other than durable marks, `lost+found`, and backups such as `NAME~` and `NAME.bak`. Do not give your files such names.
    */
   list(folder: string): Promise<string[]>
   /** Renames a file, replacing any file of the new name, or a folder whose new name is not in use. */
