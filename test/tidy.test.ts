@@ -34,6 +34,10 @@ describe('every rule has one home', () => {
     expect(matching(shipped, /sec-fetch-site|\bheaders\.origin\b/)).toEqual(['api/transport/site-check.ts'])
   })
 
+  it('one class limits and stops HTTP servers', () => {
+    expect(matching(shipped, /\bConnectionLimit\.of\(|\bcloseAllConnections\(/)).toEqual(['api/transport/http-listener.ts'])
+  })
+
   it('one loop sends an envelope to orderers in turn, and one sends it to all', () => {
     const loop =
       /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/

@@ -21,8 +21,6 @@ export const MAX_TOKEN_CERTIFICATE_LENGTH = 16 * 1024
 export const MAX_HEADER_BYTES = 64 * 1024
 /** The memory for the requests that are arriving, waiting or running. It holds 500 of the default maximum size. */
 export const MAX_PENDING_BYTES = 64 * 1024 * 1024
-/** How often requests are checked for timeouts. */
-export const TIMEOUT_CHECK_INTERVAL_MS = 1000
 /** How often the listener's certificate is checked for renewal. */
 export const CERTIFICATE_CHECK_INTERVAL_MS = 3600 * 1000
 /** A journal with more obsolete data than this is compacted at startup. */

@@ -13,6 +13,9 @@ export const MAX_CONNECTIONS = 4096
 /** The time allowed to receive a whole request. */
 export const REQUEST_TIMEOUT_MS = 30_000
 
+/** How long a connection stays open between requests. It exceeds the 60 s of common load balancers, so that they close first. */
+export const IDLE_TIMEOUT_MS = 72_000
+
 /** The memory that callers share for the bodies of requests in flight, and again for responses that they have not read. */
 export const MAX_PENDING_BYTES = 128 * 1024 * 1024
 /** The least that a request counts for, which covers a small response. */

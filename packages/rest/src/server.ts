@@ -1,15 +1,15 @@
+import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
-import type { Server } from 'node:https'
-import type { AddressInfo } from 'node:net'
-import type { TlsOptions } from 'node:tls'
+import { createServer, type Server } from 'node:http'
+import { createServer as createSecureServer, type ServerOptions as NodeServerOptions } from 'node:https'
 import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
-import { ConnectionLimit, decodePem, scaledToMemory } from '@heddle/api/utilities'
+import { decodePem, HttpListener, scaledToMemory } from '@heddle/api/utilities'
 import type { PeerHost } from '@heddle/sdk'
 import { createScreenedServer, formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { RestError } from './errors.ts'
-import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
+import { IDLE_TIMEOUT_MS, MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
 import type { ServerOptions } from './options.ts'
 import { refuseConnection, sendProblem } from './problem.ts'
 import { guardServer } from './sites.ts'
@@ -66,15 +66,21 @@ export async function startServer(
   const { host = DEFAULT_HOST, tls, origins = [], maxBodyBytes = MAX_BODY_BYTES } = options
   checkExposure(options, seeded, hasSignedRequests)
   const fail = (error: unknown, _request: unknown, reply: Parameters<typeof sendProblem>[1]) => sendProblem(error, reply, report)
-  const settings = {
+  const listener = new HttpListener({
+    create: tls === undefined ? (settings) => createServer(settings) : await withTls(tls, base),
+    handle: (request, response) => app.routing(request, response),
+    onError: report,
+    maxConnections: scaledToMemory(MAX_CONNECTIONS),
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    idleTimeoutMs: IDLE_TIMEOUT_MS,
+  })
+  const app: FastifyInstance = Fastify({
+    serverFactory: () => listener.server,
     bodyLimit: maxBodyBytes,
-    requestTimeout: REQUEST_TIMEOUT_MS,
-    forceCloseConnections: true,
     frameworkErrors: fail,
     clientErrorHandler: refuseConnection,
-  }
-  const app = (tls === undefined ? Fastify(settings) : await withTls(settings, tls, base)) as FastifyInstance
-  app.decorate('connections', ConnectionLimit.of(app.server, scaledToMemory(MAX_CONNECTIONS)))
+  })
+  app.decorate('connections', listener.connections)
   app.setErrorHandler(fail)
   app.setNotFoundHandler(({ method, url }) => {
     throw new RestError('REST_NOT_FOUND', `there is no route ${method} ${url.slice(0, 300)}`)
@@ -85,10 +91,11 @@ export async function startServer(
   if (origins.length > 0)
     await app.register(cors, { origin: [...origins], exposedHeaders: ['idempotent-replayed', 'retry-after'] })
   await addRoutes(app)
+  app.addHook('preClose', () => listener.stop())
   await app.ready()
   for (let port = options.port ?? defaultPort; ; port++) {
     try {
-      await app.listen({ host, port })
+      await listener.listen({ host, port })
       break
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException
@@ -102,7 +109,11 @@ export async function startServer(
       )
     }
   }
-  const address = options.address ?? formatAddress({ host, port: (app.server.address() as AddressInfo).port })
+  // A client may resolve this name to either IP version. The address that is in use already fails, as does one that the machine lacks.
+  if (host === 'localhost')
+    for (const { address } of await lookup(host, { all: true }).catch(() => []))
+      await listener.listen({ host: address, port: listener.port }).catch(() => {})
+  const address = options.address ?? formatAddress({ host, port: listener.port })
   const stop = () => app.close()
   const isSecure = tls !== undefined || (options.proxy === true && options.address !== undefined)
   return { url: `${isSecure ? 'https' : 'http'}://${address}`, stop, [Symbol.asyncDispose]: stop }
@@ -153,17 +164,18 @@ function checkExposure(
     )
 }
 
-async function withTls(settings: object, tls: NonNullable<ServerOptions['tls']>, base: string | undefined): Promise<unknown> {
-  try {
-    const [key, cert] = await Promise.all([tls.key, tls.certificate].map((path) => readFile(pathOf(path, base)).then(decodePem)))
-    let app!: FastifyInstance<Server>
-    const create = (https: TlsOptions): Server => {
-      app = Fastify({ ...settings, https })
-      return app.server
-    }
-    createScreenedServer(create, { key, cert })
-    return app
-  } catch (cause) {
+/** Returns a function that creates an HTTPS server. Both throw RestError REST_BAD_OPTIONS. */
+async function withTls(tls: NonNullable<ServerOptions['tls']>, base: string | undefined) {
+  const refuse = (cause: unknown): never => {
     throw badOption('tls', cause)
+  }
+  const read = async (path: string) => decodePem(await readFile(pathOf(path, base)))
+  const [key, cert] = await Promise.all([tls.key, tls.certificate].map(read)).catch(refuse)
+  return (settings: NodeServerOptions): Server => {
+    try {
+      return createScreenedServer((secure) => createSecureServer(secure), { ...settings, key, cert })
+    } catch (cause) {
+      return refuse(cause)
+    }
   }
 }

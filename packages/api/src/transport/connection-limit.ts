@@ -201,6 +201,7 @@ class Connection implements LimitedConnection {
   }
 }
 
-function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
-  return `${remoteAddress} ${remotePort} ${localAddress}`
+/** Returns a key that a TCP socket shares with the TLS socket on it. */
+export function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`
 }

@@ -49,6 +49,12 @@ export const MIN_CONNECTIONS = 256
 /** The unanswered requests of one HTTP/1 connection. Few clients pipeline at all. */
 export const MAX_PIPELINED_REQUESTS = 32
 
+/** After this many requests, the client of an HTTP/1 connection must connect again, and so meets the current certificates. */
+export const MAX_REQUESTS_PER_CONNECTION = 10_000
+
+/** How often HTTP/1 requests are checked for timeouts. With Node's default of 30 s, a short timeout would hardly apply. */
+export const TIMEOUT_CHECK_INTERVAL_MS = 1000
+
 /** The overhead that a connection may have under pressure, and how quickly it is forgiven. Together they allow 18 KiB a second. */
 export const MAX_OVERHEAD_BYTES = 256 * 1024
 export const OVERHEAD_HALF_LIFE_MS = 10_000

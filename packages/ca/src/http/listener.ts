@@ -1,16 +1,15 @@
-import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
-import type { AddressInfo, Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
 import {
   type AllowedSites,
   anonymous,
-  ConnectionLimit,
   FairPool,
   foreignSite,
+  HttpListener,
   type Lease,
   type Logger,
   type Metrics,
@@ -23,7 +22,7 @@ import { type CaContext, Call } from '../endpoints/call.ts'
 import type { Reply } from '../endpoints/reply.ts'
 import { CaServiceError } from '../errors.ts'
 import { Code, Failure } from '../failure.ts'
-import { MAX_HEADER_BYTES, MAX_PENDING_BYTES, TIMEOUT_CHECK_INTERVAL_MS } from '../limits.ts'
+import { MAX_HEADER_BYTES, MAX_PENDING_BYTES } from '../limits.ts'
 import type { Limits } from '../options.ts'
 import { ROUTES, routeOf } from './routes.ts'
 
@@ -52,84 +51,61 @@ interface ListenerDeps {
  */
 export class Listener {
   private readonly deps: ListenerDeps
-  private readonly server: Server
-  /** Connections that are still in the TLS handshake, which node:http does not track. */
-  private readonly handshakes = new Map<string, Socket>()
+  private readonly http: HttpListener<Server>
   /** Requests in flight, shared between addresses and then between connections. */
   private readonly requests: FairPool
-  private readonly connections: ConnectionLimit
   private readonly memory = new RequestBudget(scaledToMemory(MAX_PENDING_BYTES))
 
   private constructor(deps: ListenerDeps, tls: ListenerTls) {
     this.deps = deps
     const { limits, logger } = deps
     this.requests = new FairPool(limits.requests)
-    this.server = createScreenedServer((options) => createServer(options), {
-      ...secureOptions(tls),
-      handshakeTimeout: limits.head,
-      headersTimeout: limits.head,
-      requestTimeout: limits.request,
-      keepAliveTimeout: limits.idle,
-      connectionsCheckingInterval: Math.min(TIMEOUT_CHECK_INTERVAL_MS, limits.head),
-      maxHeaderSize: MAX_HEADER_BYTES,
-      noDelay: true,
+    this.http = new HttpListener({
+      create: (options) => createScreenedServer((secure) => createServer(secure), { ...options, ...secureOptions(tls) }),
+      handle: (request, response) => {
+        this.handle(request, response).catch((error: unknown) => {
+          logger.error({ err: error }, 'unexpected error while handling a request')
+          response.destroy()
+        })
+      },
+      onError: (error) => logger.error({ err: error }, 'the listener failed'),
+      maxConnections: limits.connections,
+      maxHeaderBytes: MAX_HEADER_BYTES,
+      headersTimeoutMs: limits.head,
+      requestTimeoutMs: limits.request,
+      idleTimeoutMs: limits.idle,
     })
-    const { server } = this
-    server.maxRequestsPerSocket = 10_000
-    server.on('connection', (socket: Socket) => this.admit(socket))
-    server.on('secureConnection', (socket) => this.handshakes.delete(socketKey(socket)))
-    // Closes connections that stay silent for this long.
-    server.setTimeout(limits.request + limits.idle)
-    server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-      this.handle(request, response).catch((error: unknown) => {
-        logger.error({ err: error }, 'unexpected error while handling a request')
-        response.destroy()
-      })
-    })
-    this.connections = ConnectionLimit.of(server, limits.connections)
-    server.on('tlsClientError', (error) => logger.debug({ err: error }, 'a TLS handshake failed'))
+    // No endpoint waits for anything slow, so a silent connection is closed even while its request is handled.
+    this.http.server.on('timeout', (socket: Socket) => socket.destroy())
+    this.http.server.on('tlsClientError', (error) => logger.debug({ err: error }, 'a TLS handshake failed'))
   }
 
   /** @throws CaServiceError CA_SERVICE_LISTEN_FAILED */
   static async listen({ host, port }: AuthorityEndpoint, tls: ListenerTls, deps: ListenerDeps): Promise<Listener> {
     const listener = new Listener(deps, tls)
-    const { server } = listener
     try {
-      await once(server.listen(port, host), 'listening')
+      await listener.http.listen({ host, port })
     } catch (error) {
       const cause = error as NodeJS.ErrnoException
       const address = `${host}:${port}`
       const message = `${deps.name} cannot listen on ${address}: ${cause.message}`
       throw new CaServiceError('CA_SERVICE_LISTEN_FAILED', message, { address, reason: cause.code }, { cause })
     }
-    server.on('error', (error) => deps.logger.error({ err: error }, 'the listener failed'))
     return listener
   }
 
   get port(): number {
-    return (this.server.address() as AddressInfo).port
+    return this.http.port
   }
 
   /** Uses this certificate for new connections. Open connections are not affected. */
   rotate(tls: ListenerTls): void {
-    this.server.setSecureContext(secureOptions(tls))
+    this.http.server.setSecureContext(secureOptions(tls))
   }
 
   /** Closes idle connections immediately and the others after their response. */
-  async stop(): Promise<void> {
-    if (!this.server.listening) return
-    const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
-    this.server.closeIdleConnections()
-    for (const socket of this.handshakes.values()) socket.destroy()
-    const timer = setTimeout(() => this.server.closeAllConnections(), this.deps.limits.request)
-    await closed
-    clearTimeout(timer)
-  }
-
-  private admit(socket: Socket): void {
-    const key = socketKey(socket)
-    this.handshakes.set(key, socket)
-    socket.once('close', () => this.handshakes.delete(key))
+  stop(): Promise<void> {
+    return this.http.stop(this.deps.limits.request)
   }
 
   /**
@@ -148,7 +124,7 @@ export class Listener {
     socket.once('close', drop)
     reservation.resize(headBytes)
     readBody(request, this.deps.limits.bodyBytes, (bytes) => reservation.resize(headBytes + bytes)).then((body) => {
-      this.connections.find(socket)?.received(body.length)
+      this.http.connections.find(socket)?.received(body.length)
       reservation.resize(0)
       reservation.inTurn(headBytes + body.length, () => {
         socket.off('close', drop)

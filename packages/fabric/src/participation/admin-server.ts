@@ -1,9 +1,8 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer } from 'node:https'
-import type { AddressInfo, Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
 import type { Logger } from '@heddle/api/utilities'
-import { type AllowedSites, ConnectionLimit, foreignSite, hostsOfListener } from '@heddle/api/utilities'
+import { type AllowedSites, foreignSite, HttpListener, hostsOfListener } from '@heddle/api/utilities'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
 import type { Orderer } from '@heddle/sdk'
 import { ServiceError } from '../errors.ts'
@@ -47,9 +46,7 @@ export class AdminServer {
   private readonly logger: Logger
   private readonly isCaShared: boolean
   private readonly sites: AllowedSites
-  private readonly server: Server | SecureServer
-  /** All sockets, including those still in the handshake, which node:http does not track yet. */
-  private readonly sockets = new Set<Socket>()
+  private readonly http: HttpListener
 
   private constructor({ orderer, host, names = [], logger, tls, isCaShared = false }: AdminServerOptions) {
     this.sites = {
@@ -60,35 +57,29 @@ export class AdminServer {
     this.orderer = orderer
     this.isCaShared = isCaShared
     this.logger = logger.child({ subsystem: 'admin', node: orderer.name })
-    const limits = {
-      maxHeaderSize: MAX_ADMIN_HEADER_BYTES,
-      headersTimeout: HEADERS_TIMEOUT_MS,
-      requestTimeout: REQUEST_TIMEOUT_MS,
-    }
-    const handle = (request: IncomingMessage, response: ServerResponse): void => {
-      this.handle(request, response).catch((error: unknown) => {
-        this.logger.error({ err: error }, 'failed to send response')
-        response.destroy()
-      })
-    }
-    this.server =
-      tls === undefined
-        ? createServer(limits, handle)
-        : createScreenedServer((options) => createSecureServer(options, handle), {
-            ...limits,
-            ...administratorsOnly(tls),
-            handshakeTimeout: HEADERS_TIMEOUT_MS,
-          })
-    this.server.on('tlsClientError', (error) => this.logger.debug({ err: error }, 'TLS handshake failed'))
-    const connections = ConnectionLimit.of(this.server, MAX_ADMIN_CONNECTIONS)
+    this.http = new HttpListener({
+      create: (options) =>
+        tls === undefined
+          ? createServer(options)
+          : createScreenedServer((secure) => createSecureServer(secure), { ...options, ...administratorsOnly(tls) }),
+      handle: (request, response) => {
+        this.handle(request, response).catch((error: unknown) => {
+          this.logger.error({ err: error }, 'failed to send response')
+          response.destroy()
+        })
+      },
+      onError: (error) => this.logger.error({ err: error }, 'admin listener failed'),
+      maxConnections: MAX_ADMIN_CONNECTIONS,
+      maxHeaderBytes: MAX_ADMIN_HEADER_BYTES,
+      headersTimeoutMs: HEADERS_TIMEOUT_MS,
+      requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    })
+    const { server, connections } = this.http
+    server.on('tlsClientError', (error) => this.logger.debug({ err: error }, 'TLS handshake failed'))
     // The handshake needs a client certificate.
-    this.server.on('secureConnection', (socket: TLSSocket) =>
+    server.on('secureConnection', (socket: TLSSocket) =>
       connections.find(socket)?.identify({ mspId: '', id: socket.getPeerCertificate().fingerprint256 }),
     )
-    this.server.on('connection', (socket: Socket) => {
-      this.sockets.add(socket)
-      socket.once('close', () => this.sockets.delete(socket))
-    })
   }
 
   /** @throws ServiceError SERVICE_LISTEN_FAILED, SERVICE_BAD_CERTIFICATE, SERVICE_OPEN_TO_ALL */
@@ -97,19 +88,15 @@ export class AdminServer {
     const address = `${host}:${port}`
     checkAdminAccess({ host, port }, tls)
     const admin = new AdminServer(options)
-    await new Promise<void>((resolve, reject) => {
-      admin.server.once('error', reject)
-      admin.server.listen(port, host, resolve)
-    }).catch((cause: NodeJS.ErrnoException) => {
+    await admin.http.listen({ host, port }).catch((cause: NodeJS.ErrnoException) => {
       const message = `cannot listen on ${address}: ${cause.message}`
       throw new ServiceError('SERVICE_LISTEN_FAILED', message, { address, reason: cause.code }, { cause })
     })
-    admin.server.on('error', (error) => admin.logger.error({ err: error }, 'admin listener failed'))
     return admin
   }
 
   get port(): number {
-    return (this.server.address() as AddressInfo).port
+    return this.http.port
   }
 
   /**
@@ -118,14 +105,11 @@ export class AdminServer {
    * @throws ServiceError SERVICE_BAD_CERTIFICATE
    */
   rotate(tls: ServerTls): void {
-    ;(this.server as SecureServer).setSecureContext(administratorsOnly(tls))
+    ;(this.http.server as SecureServer).setSecureContext(administratorsOnly(tls))
   }
 
-  async stop(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.server.close(() => resolve())
-      for (const socket of this.sockets) socket.destroy()
-    })
+  stop(): Promise<void> {
+    return this.http.stop()
   }
 
   private async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -1,11 +1,10 @@
-import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { isLoopbackAddress } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { requestScheduler } from '@heddle/api/transport'
 import type { Clock, Logger, Metrics } from '@heddle/api/utilities'
-import { ConnectionLimit, foreignSite, hostsOfListener } from '@heddle/api/utilities'
+import { foreignSite, HttpListener, hostsOfListener } from '@heddle/api/utilities'
 import type { LogLevels } from '../../observability/log-levels.ts'
 import {
   OPERATIONS_MAX_BODY_CHARS,
@@ -68,9 +67,13 @@ export async function serveOperations(
   names: readonly string[] = [],
 ): Promise<OperationsServer> {
   const sites = { hosts: hostsOfListener(host, names), origins: 'none', hostSetting: 'operations.address' } as const
-  const server = createServer(
-    { maxHeaderSize: OPERATIONS_MAX_HEADER_BYTES, requestTimeout: OPERATIONS_REQUEST_TIMEOUT_MS },
-    (request, response) => {
+  const listener = new HttpListener({
+    create: (options) => createServer(options),
+    onError: (error) => deps.logger.error({ err: error }, 'the operations listener failed'),
+    maxConnections: OPERATIONS_MAX_CONNECTIONS,
+    maxHeaderBytes: OPERATIONS_MAX_HEADER_BYTES,
+    requestTimeoutMs: OPERATIONS_REQUEST_TIMEOUT_MS,
+    handle(request, response) {
       turnOf(response)
         .then(() => {
           // Probes and scrapes use any name. Log levels are changed from this machine, so a page there must not pass for the operator.
@@ -88,25 +91,16 @@ export async function serveOperations(
         })
         .catch(() => response.destroy())
     },
-  )
-  ConnectionLimit.of(server, OPERATIONS_MAX_CONNECTIONS)
+  })
+  // The operations endpoint alone does not keep the process alive.
+  listener.server.unref()
   try {
-    // The operations endpoint alone does not keep the process alive.
-    await once(server.listen(port, host).unref(), 'listening')
+    await listener.listen({ host, port })
   } catch (cause) {
     const message = `cannot listen on ${host}:${port}: ${(cause as Error).message}`
     throw new NetworkError('NETWORK_PORT_UNAVAILABLE', message, { host, port }, { cause })
   }
-  server.on('error', (error) => deps.logger.error({ err: error }, 'the operations listener failed'))
-  const address = server.address()
-  return {
-    port: typeof address === 'object' && address !== null ? address.port : port,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve())
-        server.closeAllConnections()
-      }),
-  }
+  return { port: listener.port, close: () => listener.stop() }
 }
 
 /** Resolves in a request's turn, unless its client leaves first. Probes wait neither for scrapes nor for the callers of other listeners. */
