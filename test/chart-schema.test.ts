@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { editorSchema } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
-import { PROBLEM_KINDS } from '../packages/sdk/src/network/health/problems.ts'
+import { PROBLEM_KINDS } from '../packages/sdk/src/features/status/health/problems.ts'
 import { root } from './source-tree.ts'
 
 const path = join(root, 'charts/heddle/values.schema.json')

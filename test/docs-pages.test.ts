@@ -3,7 +3,7 @@ import { join, posix } from 'node:path'
 import { TxValidationCode } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { PROBLEM_KINDS } from '../packages/sdk/src/network/health/problems.ts'
+import { PROBLEM_KINDS } from '../packages/sdk/src/features/status/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 import { applyDiff, stepsOf } from './system/tutorials/steps.ts'
 

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { plainTextServer } from '../packages/cli/src/chaincode/server-address.ts'
 import { connectToRelay } from '../packages/client/src/connect/connect-relay.ts'
 import { checkBroker, settingsOf } from '../packages/consensus-kafka/src/cluster/settings.ts'
-import { packageSource } from '../packages/core/src/node/peer/chaincode/installed-chaincode.ts'
+import { packageSource } from '../packages/core/src/lifecycle/running/installed-chaincode.ts'
 import { tar } from '../packages/core/test/support/lifecycle/packages/package.fixture.ts'
 import { resolveConfig } from '../packages/sdk/src/config/resolve-config.ts'
 

@@ -9,7 +9,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import { createNetwork } from '@heddle/sdk'
 import type { BackupInfo } from '@heddle/sdk/admin'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { writeArchive } from '../../sdk/src/ledger-tools/backup/archive.ts'
+import { writeArchive } from '../../sdk/src/features/upkeep/backup/archive.ts'
 import { packageFolder, packageServer } from '../src/chaincode/package.ts'
 import { tarArchive } from '../src/chaincode/tar.ts'
 

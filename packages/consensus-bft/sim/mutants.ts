@@ -5,7 +5,7 @@ const kit = 'packages/consensus-kit/src/quorum'
 const qbft = `${bft}/qbft.ts`
 const signer = `${kit}/replica/message-signer.ts`
 const replica = `${kit}/replica/replica.ts`
-const host = 'packages/core/src/flow/order'
+const host = 'packages/core/src/order'
 
 /** Twins in partitions that change with each round. */
 const twins = (nodes: number): Focus => ({ nodes, faults: ['twin', 'split'] })
@@ -225,7 +225,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft gateway: one success believed',
-    file: 'packages/core/src/broadcast/quorum-broadcaster.ts',
+    file: 'packages/core/src/gateway/broadcast/quorum-broadcaster.ts',
     find: 'agreeing.length > this.target.consenters.faults',
     replace: 'agreeing.length > 0',
     focus: attack('false successes'),

@@ -16,7 +16,6 @@ export { parseDuration } from '@heddle/api/internal/channel/duration'
 export { addBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
 export { isUnreadable } from '@heddle/api/internal/files/unreadable'
 export { BatchCutter } from '@heddle/api/internal/ordering/block-cutter'
-export { addRaftConsenter, raftConsenterOf, removeRaftConsenter } from '@heddle/api/internal/ordering/edit-raft-consenters'
 export { LogError } from '@heddle/api/internal/ordering/errors'
 export { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 export { replayKey } from '@heddle/api/internal/ordering/replay-key'
@@ -65,6 +64,7 @@ export {
 export { claimEpochFolder } from './epoch-folder.ts'
 export type { BlockFollower, BlockFollowerDeps } from './leader/block-follower.ts'
 export type { BatchProposal, LeaderDriver, LeaderPipeline, LeaderTiming } from './leader/driver.ts'
+export { addRaftConsenter, raftConsenterOf, removeRaftConsenter } from './leader/edit-raft-consenters.ts'
 export {
   type Forward,
   type ForwardAck,

@@ -171,7 +171,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft: messages repeated while the first copy still waits',
-    file: 'packages/core/src/flow/order/plugin-host.ts',
+    file: 'packages/core/src/order/plugin-host.ts',
     find: "return this.environment.transport.backlog({ to, service: 'order', channel: this.channel })",
     replace: 'return 0',
     focus: { faults: ['slow links'], nodes: 3 },
@@ -192,7 +192,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'host: no recheck against a new configuration',
-    file: 'packages/core/src/flow/order/plugin-host.ts',
+    file: 'packages/core/src/order/plugin-host.ts',
     find: 'if (submission.configSequence === config.sequence) return submission',
     replace: 'return { ...submission, configSequence: config.sequence }',
   },

@@ -1,7 +1,7 @@
 import type { Mutant } from '@heddle/testkit/simulator'
 
 const blockFiles = 'packages/storage/src/block-store'
-const order = 'packages/core/src/flow/order'
+const order = 'packages/core/src/order'
 
 /** Each mutant removes one safety check from the block store or the ordering host. */
 export const mutants: readonly Mutant[] = [

@@ -3,7 +3,7 @@ import { EndorseRequest, SignedProposal } from '@heddle/api/model'
 import { serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { SimulationQueue } from '../../core/src/flow/endorse/simulation-queue.ts'
+import { SimulationQueue } from '../../core/src/endorse/simulation-queue.ts'
 import { frame } from '../src/grpc/frame-reader.ts'
 
 // An EvaluateRequest has the same fields.

@@ -23,7 +23,7 @@ const url = new URL('../../testkit/src/dissemination-conformance/fake-peer.ts', 
 const { FakePeer: Peer } = (await import(url)) as { FakePeer: typeof FakePeer }
 const peer = new Peer(environment, [])
 if (what === 'deliver') {
-  const direct = new URL('../../core/src/node/peer/dissemination/deliver-dissemination.ts', import.meta.url).href
+  const direct = new URL('../../core/src/deliver/peer/deliver-dissemination.ts', import.meta.url).href
   const { DeliverDissemination } = (await import(direct)) as {
     DeliverDissemination: new () => { join(host: object): Promise<void> }
   }

@@ -8,7 +8,7 @@ import type { Dissemination, PeerChannelHost } from '../../api/src/ports/dissemi
 import type { IdentityProvider, Membership } from '../../api/src/ports/identity.ts'
 import type { StateDB } from '../../api/src/ports/state-db.ts'
 import { InlineRuntime } from '../../chaincode-node/src/runtimes/inline/inline-runtime.ts'
-import { DeliverDissemination } from '../../core/src/node/peer/dissemination/deliver-dissemination.ts'
+import { DeliverDissemination } from '../../core/src/deliver/peer/deliver-dissemination.ts'
 import { opensslCrypto } from '../../identity-x509/src/crypto/openssl-crypto.ts'
 import { InlineSignaturePool } from '../../identity-x509/src/signature-pool/inline-signature-pool.ts'
 import { MemoryStateDB } from '../../storage/src/state-db/memory/memory-state-db.ts'

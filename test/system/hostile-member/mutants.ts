@@ -56,7 +56,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'budgets: unread blocks are not counted',
-    file: `${core}/flow/deliver/chain-tail.ts`,
+    file: `${core}/deliver/chain-tail.ts`,
     find: 'tenant && this.reserve(',
     replace: 'undefined && this.reserve(',
     isExposedBy: after('unreadResponses'),
@@ -70,7 +70,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'budgets: discovery is not charged for its search',
-    file: `${core}/node/peer/discovery/principal-sets.ts`,
+    file: 'packages/sdk/src/nodes/api/discovery/principal-sets.ts',
     find: 'if (effort.left < 0)',
     replace: 'if (false)',
     isExposedBy: after('discoveryProducts'),
@@ -84,7 +84,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'holds: an abandoned hold never ends',
-    file: `${core}/node/peer/holds/hold-table.ts`,
+    file: 'packages/sdk/src/features/key-holds/hold-table.ts',
     find: "this.end([claim], 'abandoned')",
     replace: 'undefined',
     isExposedBy: after('hoardKeys'),

@@ -1,8 +1,6 @@
 import type { ScenarioMutant } from '../../../packages/testkit/sim/scenarios.ts'
 import { type OperationName, type Plan, variantOf } from './plan.ts'
 
-const core = 'packages/core/src'
-
 type Variant = Partial<ReturnType<typeof variantOf>>
 
 /** Selects the plans that start with these operations, of which the last has a variant and no crash. */
@@ -19,7 +17,7 @@ const startsWith =
 const settlesAfter = (operations: readonly OperationName[], variant?: Variant) => (plan: Plan) =>
   startsWith(operations, variant)(plan) && plan.steps[operations.length - 1]!.settle
 
-const recovery = `${core}/flow/order/recovery/recovery-rule.ts`
+const recovery = `packages/sdk/src/features/recovery/recovery-rule.ts`
 
 /** Each mutant restores a fault of an earlier release, or one that this scenario has found. */
 export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
@@ -48,7 +46,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'recovery: an orderer asks only the peers that its config lists',
-    file: 'packages/sdk/src/nodes/unlisted-peers.ts',
+    file: 'packages/sdk/src/features/recovery/unlisted-peers.ts',
     find: 'return [...anchors, ...new Map(this.callers.get(mspId)).values()]',
     replace: 'return anchors.slice(0, 0)',
     isExposedBy: (plan) =>
@@ -56,7 +54,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'recovery: the search needs the plugin of the genesis block',
-    file: `${core}/flow/order/recovery/channel-recovery.ts`,
+    file: 'packages/sdk/src/features/recovery/channel-recovery.ts',
     find: 'if (this.settledEpoch === this.deps.chain.epoch.number)',
     replace:
       'if (this.deps.chain.epoch.number > 0 || !this.deps.runs(this.deps.chain.config.ordering.consensusType)) return false; if (this.settledEpoch === 0)',
@@ -64,49 +62,49 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'repair: a diverged orderer keeps its blocks',
-    file: 'packages/sdk/src/ledger-tools/backup/recover-channel.ts',
+    file: 'packages/sdk/src/features/recovery/recover-channel.ts',
     find: 'await stores.truncate!(channel, from!)',
     replace: 'void stores',
     isExposedBy: settlesAfter(['fork']),
   },
   {
     name: 'status: chains are not compared',
-    file: 'packages/sdk/src/status/chain-comparer.ts',
+    file: 'packages/sdk/src/features/status/chain-comparer.ts',
     find: 'if (end.blockHash.length === 0 || progress.height === 0) return undefined',
     replace: 'if (progress.height >= 0) return SAME',
     isExposedBy: settlesAfter(['fork']),
   },
   {
     name: 'status: maintenance mode is not reported',
-    file: `${core}/node/status/node-progress.ts`,
+    file: 'packages/sdk/src/features/status/node-progress.ts',
     find: 'if (channel.isMaintenance)',
     replace: 'if (false)',
     isExposedBy: startsWith(['interruptMigration']),
   },
   {
     name: 'status: the verdict ignores the endorsers',
-    file: 'packages/sdk/src/status/assess-endorsement.ts',
+    file: 'packages/sdk/src/features/status/assess-endorsement.ts',
     find: 'canCommit: canSubmit && own!.canEndorse',
     replace: 'canCommit: canSubmit',
     isExposedBy: startsWith(['stopEndorsers']),
   },
   {
     name: 'status: clocks are not compared',
-    file: 'packages/sdk/src/status/assess-channel.ts',
+    file: 'packages/sdk/src/features/status/assess-channel.ts',
     find: '!isInTimeWindow(clockOffset, timeWindow) &&',
     replace: 'false &&',
     isExposedBy: settlesAfter(['wrongClock', 'wrongClock']),
   },
   {
     name: 'status: any silent node means that nothing commits',
-    file: 'packages/sdk/src/status/assess-channel.ts',
+    file: 'packages/sdk/src/features/status/assess-channel.ts',
     find: 'const canSubmit = canOrder &&',
     replace: 'const canSubmit = canOrder && !nodes.some(isSilent) &&',
     isExposedBy: startsWith(['stopEndorsers']),
   },
   {
     name: 'advice: silent orderers count as lost',
-    file: 'packages/sdk/src/status/remedies.ts',
+    file: 'packages/sdk/src/features/status/remedies.ts',
     find: "case 'no_response': {",
     replace: `case 'no_response': {
       const heard = namesOf(observation.nodes.filter((each) => orders(each) && !isSilent(each)))
@@ -115,14 +113,14 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'advice: a half-started recovery is not shown',
-    file: 'packages/sdk/src/status/assess-channel.ts',
+    file: 'packages/sdk/src/features/status/assess-channel.ts',
     find: "if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined && node.role === 'orderer')",
     replace: 'if (false)',
     isExposedBy: (plan) => plan.orderers === 4 && plan.ordering === 'raft' && settlesAfter(['recoverSome'])(plan),
   },
   {
     name: 'migration: a run without a target turns back after the handover',
-    file: 'packages/sdk/src/network/migration/migrate-channel.ts',
+    file: 'packages/sdk/src/features/migration/network/migrate-channel.ts',
     find: 'isJustHandedOver && maintenance && !namesTarget',
     replace: 'false',
     isExposedBy: (plan) => plan.ordering === 'solo' && settlesAfter(['interruptMigration'], { isAfterHandover: true })(plan),

@@ -8,7 +8,7 @@ import {
   ProposalResponsePayload,
   Transaction,
 } from '@heddle/api/model'
-import { ReadWriteSetBuilder } from '@heddle/core/internal/flow/endorse/read-write-set'
+import { ReadWriteSetBuilder } from '@heddle/core/internal/endorse/read-write-set'
 import { describe, expect, it } from 'vitest'
 import { settled } from '../../../core/test/support/order/ordering.fixture.ts'
 import { type BatchingOptions, BatchPacer, resolveBatching } from './batch-pacer.ts'

@@ -1,5 +1,5 @@
-import { RecentWrites } from '@heddle/api/internal/ordering/recent-writes'
 import type { EnvelopeView } from '@heddle/api/ledger'
+import { RecentWrites } from './recent-writes.ts'
 
 /** Envelopes that are less than this far apart form a burst. Independent arrivals at 1,000 a second make bursts of fewer than three. */
 const BURST_GAP_MS = 1

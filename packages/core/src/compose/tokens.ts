@@ -18,12 +18,12 @@ import {
   STATE_DB_PROVIDER,
 } from '@heddle/api/internal/ports/descriptors/stores'
 import { PortTokens, type Token } from '@heddle/api/internal/ports/tokens'
-import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
-import { EndorserToken } from '../flow/endorse/endorser.ts'
-import { BlockValidatorToken } from '../flow/validate/block-validator.ts'
-import { CommitterToken } from '../node/peer/committer.ts'
-import { GatewayServiceToken } from '../node/peer/gateway/gateway-service.ts'
+import { PeerLedgerToken } from '../commit/peer-ledger.ts'
+import { CommitterToken } from '../commit/pipeline/committer.ts'
+import { EndorserToken } from '../endorse/endorser.ts'
+import { GatewayServiceToken } from '../gateway/gateway-service.ts'
 import { LedgerReaderToken } from '../node/peer/ledger-reader.ts'
+import { BlockValidatorToken } from '../validate/block-validator.ts'
 import type { NodeScope, ScopeKind } from './container.ts'
 
 /** The components that an override can resolve, replace or wrap. docs/reference/tokens.md lists the scope of each. */

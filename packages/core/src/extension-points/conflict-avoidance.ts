@@ -1,6 +1,6 @@
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
-import type { ParsedProposal } from '../flow/endorse/proposal.ts'
+import type { ParsedProposal } from '../endorse/proposal.ts'
 
 /** A key of the public state or of a collection. */
 export interface KeyView {

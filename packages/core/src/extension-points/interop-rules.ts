@@ -4,7 +4,7 @@ import type { EnvelopeView } from '@heddle/api/ledger'
 import type { OrderError } from '@heddle/api/ordering-service'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
-import type { TransactionStructure } from '../flow/validate/transaction-structure.ts'
+import type { TransactionStructure } from '../validate/transaction-structure.ts'
 
 /**
  * Extension point: the rules for a channel that also has nodes of another implementation, whose verdicts could differ at one of Heddle's

@@ -1,6 +1,6 @@
 import type { ProposalResponse } from '@heddle/api/model'
-import type { BroadcastEndpoint } from '../broadcast/broadcast-endpoint.ts'
-import type { ParsedProposal } from '../flow/endorse/proposal.ts'
+import type { ParsedProposal } from '../endorse/proposal.ts'
+import type { BroadcastEndpoint } from '../gateway/broadcast/broadcast-endpoint.ts'
 import type { PeerState } from './peer-state.ts'
 
 /** A peer that endorses on a channel, in this process or in another. */

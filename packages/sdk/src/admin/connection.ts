@@ -1,7 +1,7 @@
 import type { Block } from '@heddle/api/ledger'
 import type { Clock, Random } from '@heddle/api/utilities'
-import type { BroadcastEndpoint } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import type { BroadcastEndpoint } from '@heddle/core/internal/gateway/broadcast/broadcast-endpoint'
 
 /**
  * One channel, as an administrator reaches it. Every administrative operation is written against this interface. It is implemented for

@@ -1,6 +1,6 @@
 import { bftQuorum, consenterNode } from '@heddle/api/internal/channel/consenters'
 import type { OrderingConfig } from '@heddle/api/ordering-service'
-import type { ConsenterLookup, ConsenterNodes } from '@heddle/core/internal/broadcast/broadcast-endpoint'
+import type { ConsenterLookup, ConsenterNodes } from '@heddle/core/internal/gateway/broadcast/broadcast-endpoint'
 import type { NetworkDirectory } from './network-directory.ts'
 
 /**

@@ -7,8 +7,8 @@ import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel
 import { traceLists } from '@heddle/core/internal/channel/config/earlier-lists'
 import { listProblems, withEarlierLists } from '@heddle/core/internal/channel/config/listed-nodes'
 import { memberOf } from '@heddle/core/internal/channel/policy/signed-data'
-import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, sameNodeIn } from './channel-nodes.ts'
+import type { ChannelRecord } from './channel-record.ts'
 import { MAX_FORMER_ADDRESSES } from './limits.ts'
 
 type Role = LedgerNode['role']

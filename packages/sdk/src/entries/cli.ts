@@ -3,11 +3,16 @@
 
 // `@heddle/sdk/cli` is internal. It has the steps of `@heddle/sdk/admin` between which commands talk to their user.
 
+export {
+  type ChannelUpdates,
+  migrationFileText,
+  parseMigrationFile,
+  signersOf,
+} from '../features/migration/steps/migration-file.ts'
 export { exactYaml } from '../governance/config-diff.ts'
 export { draftUpdate } from '../governance/draft-update.ts'
 export { countEdits, type Edits } from '../governance/edited-config.ts'
 export { outdatedOrdererAddresses } from '../governance/members.ts'
-export { type ChannelUpdates, migrationFileText, parseMigrationFile, signersOf } from '../governance/migration-file.ts'
 export { type ReviewedStep, reviewSteps, reviewUpdate } from '../governance/review.ts'
 export {
   type Inspected,

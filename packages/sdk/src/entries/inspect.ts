@@ -7,16 +7,16 @@ export type { RuleView } from '@heddle/api/internal/channel/policy-failure'
 export { privateNamespace } from '@heddle/api/ledger'
 export { commitError } from '@heddle/client/internal/gateway/commit'
 export { describeSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
-export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
-export { checkAccess, validMember } from '@heddle/core/internal/flow/endorse/access-control'
+export { checkAccess, validMember } from '@heddle/core/internal/endorse/access-control'
 export {
   historyPage,
   listState,
   queryState,
   type StatePage,
   type StatePageOptions,
-} from '@heddle/core/internal/flow/endorse/state-pages'
-export { type Collection, isCollectionMember, readCollection } from '@heddle/core/internal/flow/private-data/collections'
+} from '@heddle/core/internal/endorse/state-pages'
+export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
+export { type Collection, isCollectionMember, readCollection } from '@heddle/core/internal/private-data/collections'
 export { actionOf, blockSummary, invocationOf } from '../inspect/block-view.ts'
 export {
   CONFIG_VALUE_TYPES,

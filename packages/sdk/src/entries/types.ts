@@ -62,6 +62,7 @@ export type {
   PolicyDefinition,
 } from '@heddle/core/internal/channel/genesis/definition'
 export type { Policy, PolicyManager, PolicyShape } from '@heddle/core/internal/channel/policy/policy'
+export type { CollectionRecord } from '@heddle/core/internal/commit/collection-history'
 export type {
   ChannelScope,
   ComponentSource,
@@ -105,27 +106,40 @@ export type {
   StorageDefinition,
 } from '@heddle/core/internal/config/definition'
 export type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
+export type { DeliverOptions } from '@heddle/core/internal/deliver/peer/deliver-dissemination'
 export type { ChainConflict, RecoveryStatus } from '@heddle/core/internal/extension-points/chain-guard'
 export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
 export type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
-export type { CollectionRecord } from '@heddle/core/internal/flow/commit/collection-history'
-export type { OrderingCondition } from '@heddle/core/internal/flow/order/ordering-host'
-export type { ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
-export type { StateEntry } from '@heddle/core/internal/flow/snapshot/format'
-export type { SnapshotReader, SnapshotSource } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
-export type { ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'
-export type { DeliverOptions } from '@heddle/core/internal/node/peer/dissemination/deliver-dissemination'
 export type { PeerChannelCondition } from '@heddle/core/internal/node/peer/peer-channel'
-export type { MspChange } from '@heddle/core/internal/node/peer/private-data/msp-trust'
-export type { MissingPrivateData } from '@heddle/core/internal/node/peer/private-data/reconciler'
-export type { LocalUser } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
-export type { ServiceProgress, ServiceStatus } from '@heddle/core/internal/node/peer/service-plugins/service'
-export type { ChannelSnapshots } from '@heddle/core/internal/node/peer/snapshots/channel-snapshots'
+export type { OrderingCondition } from '@heddle/core/internal/order/ordering-host'
+export type { MspChange } from '@heddle/core/internal/private-data/distribution/msp-trust'
+export type { MissingPrivateData } from '@heddle/core/internal/private-data/distribution/reconciler'
+export type { IssuedCertificate, X509IdentityOptions } from '@heddle/identity-x509'
+export type { SubjectName } from '@heddle/identity-x509/internal/ca/certificate-encoding'
+export type { Enrollment, EnrollmentOptions, EnrollmentRole, Registration } from '@heddle/identity-x509/internal/ca/certification'
+export type { MspDefinition, NodeOus } from '@heddle/identity-x509/internal/ca/msp-definition'
+export type { BlockFilesOptions } from '@heddle/storage/files'
+export type { LevelStateOptions } from '@heddle/storage/level'
+export type { SettingChange } from '../admin/chaincode/upgrade.ts'
+export type { IdentitySource, OpenIdentity } from '../compose/plugins/open-identity.ts'
+export type { ConfigOrigin } from '../config/resolve-config.ts'
+export type {
+  MigrateOptions,
+  MigrationEnd,
+  MigrationPlan,
+  MigrationResult,
+  MigrationStep,
+  MigrationUpdate,
+} from '../features/migration/steps/types.ts'
+export type { RecoverOptions } from '../features/recovery/recover-channel.ts'
+export type { ChannelSnapshots } from '../features/snapshots/channel-snapshots.ts'
+export type { StateEntry } from '../features/snapshots/format.ts'
 export type {
   JoinBySnapshotOptions,
   LedgerSnapshot,
   SnapshotProgress,
-} from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
+} from '../features/snapshots/ledger-snapshot.ts'
+export type { SnapshotReader, SnapshotSource } from '../features/snapshots/snapshot-reader.ts'
 export type {
   Advice,
   AssessedNode,
@@ -138,42 +152,25 @@ export type {
   NodeDetails,
   RemedyStep,
   StatusCaller,
-} from '@heddle/core/internal/node/status/channel-status'
-export type { IssuedCertificate, X509IdentityOptions } from '@heddle/identity-x509'
-export type { SubjectName } from '@heddle/identity-x509/internal/ca/certificate-encoding'
-export type { Enrollment, EnrollmentOptions, EnrollmentRole, Registration } from '@heddle/identity-x509/internal/ca/certification'
-export type { MspDefinition, NodeOus } from '@heddle/identity-x509/internal/ca/msp-definition'
-export type { BlockFilesOptions } from '@heddle/storage/files'
-export type { LevelStateOptions } from '@heddle/storage/level'
-export type { SettingChange } from '../admin/chaincode/upgrade.ts'
-export type {
-  MigrateOptions,
-  MigrationEnd,
-  MigrationPlan,
-  MigrationResult,
-  MigrationStep,
-  MigrationUpdate,
-} from '../admin/migration/types.ts'
-export type { IdentitySource, OpenIdentity } from '../compose/plugins/open-identity.ts'
-export type { ConfigOrigin } from '../config/resolve-config.ts'
+} from '../features/status/channel-status.ts'
 export type { OrderingStatus, PeerChannelStatus } from '../features/status/node-status.ts'
+export type { BackupOptions, RestoreOptions } from '../features/upkeep/backup/backup.ts'
+export type { BackedUpChannel } from '../features/upkeep/backup/contents.ts'
+export type { RestoreReport } from '../features/upkeep/backup/restore-node.ts'
+export type { SetAside } from '../features/upkeep/backup/set-aside.ts'
+export type { RebuildProgress, RebuiltChannel } from '../features/upkeep/rebuild/rebuild-channel.ts'
+export type { RebuildOptions, RebuildReport } from '../features/upkeep/rebuild/rebuild-state.ts'
+export type { ScrubStatus } from '../features/upkeep/scrub/scrubber.ts'
+export type { ExportSnapshotOptions } from '../features/upkeep/verify/export-snapshot.ts'
+export type { Difference, DifferenceKind, VerifyProgress } from '../features/upkeep/verify/report.ts'
+export type { VerifyFolderOptions } from '../features/upkeep/verify/verify-folder.ts'
 export type { InspectedLedger } from '../inspect/inspected-ledger.ts'
 export type { ReplayDifference } from '../inspect/replay/differences.ts'
 export type { ReplayResult } from '../inspect/replay/replay-transaction.ts'
 export type { MissingSignatures } from '../inspect/update-preview.ts'
-export type { BackupOptions, RestoreOptions } from '../ledger-tools/backup/backup.ts'
-export type { BackedUpChannel } from '../ledger-tools/backup/contents.ts'
-export type { RecoverOptions } from '../ledger-tools/backup/recover-channel.ts'
-export type { RestoreReport } from '../ledger-tools/backup/restore-node.ts'
-export type { SetAside } from '../ledger-tools/backup/set-aside.ts'
-export type { RebuildProgress, RebuiltChannel } from '../ledger-tools/rebuild/rebuild-channel.ts'
-export type { RebuildOptions, RebuildReport } from '../ledger-tools/rebuild/rebuild-state.ts'
 export type { RefusalReason } from '../ledger-tools/receipts/read-receipt.ts'
 export type { ReceiptTrustOptions } from '../ledger-tools/receipts/trust.ts'
 export type { ReceiptParty, VerifyReceiptOptions } from '../ledger-tools/receipts/verify-receipt.ts'
-export type { ExportSnapshotOptions } from '../ledger-tools/verify/export-snapshot.ts'
-export type { Difference, DifferenceKind, VerifyProgress } from '../ledger-tools/verify/report.ts'
-export type { VerifyFolderOptions } from '../ledger-tools/verify/verify-folder.ts'
 export type { CertificateSummary, ConfigBlockSummary, MemberSummary } from '../network/consortium/config-block.ts'
 export type { FoundChannelOptions } from '../network/consortium/found-channel.ts'
 export type { JoinChannelOptions, JoinedChannel } from '../network/consortium/join-channel.ts'
@@ -184,6 +181,9 @@ export type { NodeStatus, OrdererStatus, PeerStatus } from '../network/handles/n
 export type { ReplayOptions } from '../network/handles/replay.ts'
 export type { AddPeerOptions } from '../network/hosting/node-launcher.ts'
 export type { NetworkSnapshot, NetworkStatus } from '../network/network.ts'
+export type { ParticipationInfo } from '../nodes/onboarding/participation.ts'
+export type { LocalUser } from '../nodes/service-plugins/peer-host.ts'
+export type { ServiceProgress, ServiceStatus } from '../nodes/service-plugins/service.ts'
 export type { PrometheusMetrics } from '../observability/metrics.ts'
 export type { LogOptions } from '../observability/pino-logger.ts'
 export type { BundleNode, OrganizationBundle } from '../pki/bundle.ts'

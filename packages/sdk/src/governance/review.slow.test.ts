@@ -4,7 +4,7 @@ import { configEdits } from '@heddle/sdk/admin'
 import { computeConfigUpdate, hostOf } from '@heddle/sdk/host'
 import type { MigrationUpdate } from '@heddle/sdk/types'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { migrationFileText, parseMigrationFile } from './migration-file.ts'
+import { migrationFileText, parseMigrationFile } from '../features/migration/steps/migration-file.ts'
 import { reviewUpdate } from './review.ts'
 
 let network: Network

@@ -7,7 +7,7 @@ import { BoundedMap } from '@heddle/api/utilities'
 import { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
-import { keyOfHash } from '@heddle/core/internal/flow/validate/block-state'
+import { keyOfHash } from '@heddle/core/internal/validate/block-state'
 import { actionOf, codeOf } from './block-view.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import {

@@ -12,7 +12,7 @@ import {
 } from '@heddle/api/model'
 import type { PolicyManager, PolicyShape } from '@heddle/core/internal/channel/policy/policy'
 import { policyText } from '@heddle/core/internal/channel/policy/policy-text'
-import { type LedgerDefinition, staticCollections } from '@heddle/core/internal/flow/lifecycle/definitions'
+import { type LedgerDefinition, staticCollections } from '@heddle/core/internal/lifecycle/definitions'
 import { clipped } from './field-views.ts'
 import { MAX_LIST_ITEMS } from './limits.ts'
 import type { DefinitionView } from './views.ts'

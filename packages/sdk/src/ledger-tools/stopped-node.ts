@@ -10,7 +10,7 @@ import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-pl
 import type { HostedContext } from '@heddle/core/internal/compose/plugins/plugin-faults'
 import { RETRIER } from '@heddle/core/internal/compose/plugins/plugin-faults'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { lockNodeFolder } from '@heddle/core/internal/node/staged-restore'
+import { lockNodeFolder } from '@heddle/core/internal/node/node-folder'
 import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { createLogger } from '../compose/network.ts'

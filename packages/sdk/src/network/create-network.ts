@@ -22,9 +22,9 @@ import type {
 } from '@heddle/core/internal/config/definition'
 import { loadConfigFile } from '../config/load-file.ts'
 import { resolveConfig } from '../config/resolve-config.ts'
+import type { HealthMonitor } from '../features/status/health/health-monitor.ts'
+import { monitorOverload } from '../features/status/health/overload-monitor.ts'
 import type { NetworkComponents } from './components.ts'
-import type { HealthMonitor } from './health/health-monitor.ts'
-import { monitorOverload } from './health/overload-monitor.ts'
 import { Topology } from './hosting/topology.ts'
 import { Network } from './network.ts'
 import type { NetworkServices } from './network-host.ts'
@@ -205,7 +205,7 @@ async function watchHealth(
   const { operations } = topology
   // A network in memory without an operations endpoint is a test, which stops its nodes on purpose.
   if (config.folder === undefined && operations === undefined) return undefined
-  const health = new (await import('./health/health-monitor.ts')).HealthMonitor({
+  const health = new (await import('../features/status/health/health-monitor.ts')).HealthMonitor({
     ...environment,
     status: () => network.status(),
     activities: services.activities,
@@ -216,7 +216,7 @@ async function watchHealth(
     certificates: () => services.renewals?.expiries ?? [],
   })
   if (config.folder !== undefined && environment.metrics !== noMetrics) {
-    const { exportLedgerSizes } = await import('./health/ledger-sizes.ts')
+    const { exportLedgerSizes } = await import('../features/status/health/ledger-sizes.ts')
     const folders = () =>
       [...nodes.peers.values(), ...nodes.orderers.values()].map(({ name, disk }) => ({ name, folder: disk.folder! }))
     const stopped = new AbortController()
@@ -226,7 +226,7 @@ async function watchHealth(
     )
   }
   if (operations === undefined) return health
-  const { serveOperations } = await import('./health/operations-server.ts')
+  const { serveOperations } = await import('../features/status/health/operations-server.ts')
   const channels = () =>
     [...network.peers, ...network.orderers].flatMap((node) => node.status().channels.map(({ channel }) => channel))
   const { host, port } = operations.address

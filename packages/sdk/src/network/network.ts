@@ -19,7 +19,7 @@ import { NetworkChannel } from './handles/channel-handle.ts'
 import { Orderer, type OrdererStatus, Peer, type PeerStatus } from './handles/node-handles.ts'
 import { Organization } from './handles/organization-handle.ts'
 import { HOST, NetworkHost, type NetworkServices } from './network-host.ts'
-import type { NetworkImage } from './revert/snapshots.ts'
+import type { NetworkImage } from './revert/network-images.ts'
 import { unknownName } from './unknown-name.ts'
 
 const IMAGE = Symbol('image')

@@ -1,10 +1,10 @@
 import type { OrderingService, PluginContext } from '@heddle/api'
-import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { ChannelHost, Consenter, OrderingConfig, Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { Mutex } from '@heddle/api/utilities'
+import { awaitAll } from '@heddle/core/internal/concurrency/await-all'
 import type { OrderingSetup } from '../compose/plugins/ordering-setup.ts'
 import type { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 

@@ -9,15 +9,15 @@ import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import { consensusIdentity } from '@heddle/core/internal/channel/config/raft-consenters'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { notRunning, unknownChannel } from '@heddle/core/internal/node/errors'
-import { JoinedChannels } from '@heddle/core/internal/node/joined-channels'
-import { OnboardingChannels } from '@heddle/core/internal/node/orderer/onboarding-channels'
-import type { OrdererComponents, ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'
-import { markFounded } from '@heddle/core/internal/node/orderer/recovery-file'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
 import { type LedgerNode, nodesOf } from '../directory/channel-nodes.ts'
+import type { ChannelRecord } from '../directory/channel-record.ts'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
+import { markFounded } from '../features/recovery/recovery-file.ts'
+import { JoinedChannels } from './joined-channels.ts'
+import { OnboardingChannels } from './onboarding/onboarding-channels.ts'
+import type { OrdererComponents, ParticipationInfo } from './onboarding/participation.ts'
 
 export interface OrdererChannelsDeps {
   readonly name: string

@@ -1,7 +1,7 @@
 import type { ChaincodeInstance } from '@heddle/api'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
-import type { ChaincodeLoader } from '@heddle/core/internal/node/peer/chaincode/chaincode-loader'
+import type { ChaincodeLoader } from '@heddle/core/internal/lifecycle/running/chaincode-loader'
 
 /** How long an installation waits for a peer that is starting or stopping before it continues in the background. */
 const INSTALL_WAIT_MS = 3_000

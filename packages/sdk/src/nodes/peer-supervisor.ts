@@ -1,42 +1,42 @@
 import type { IdentityProvider } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
-import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/ledger'
 import { Mutex } from '@heddle/api/utilities'
 import type { Container } from '@heddle/core'
 import { Tokens } from '@heddle/core'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
+import { LedgerOriginToken } from '@heddle/core/internal/commit/pipeline/open-ledger'
 import { Context } from '@heddle/core/internal/compose/context'
 import { ChaincodeLoaderToken, ChaincodePreloaderToken, PEER_PROVIDERS } from '@heddle/core/internal/compose/peer'
 import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import type { Scope } from '@heddle/core/internal/compose/scope'
+import { awaitAll } from '@heddle/core/internal/concurrency/await-all'
 import type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
-import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
+import type { ChaincodePreloader } from '@heddle/core/internal/lifecycle/running/chaincode-preloader'
 import { notRunning } from '@heddle/core/internal/node/errors'
-import { JoinedChannels } from '@heddle/core/internal/node/joined-channels'
-import type { ChaincodePreloader } from '@heddle/core/internal/node/peer/chaincode/chaincode-preloader'
-import { AttemptTurnsToken } from '@heddle/core/internal/node/peer/deaths/block-attempts'
 import { type PeerAdministration, PeerAdministrationToken } from '@heddle/core/internal/node/peer/endorser-options'
-import { LedgerOriginToken } from '@heddle/core/internal/node/peer/open-ledger'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { type PeerNode, PeerNodeToken } from '@heddle/core/internal/node/peer/peer-node'
-import type { PeerHost } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
-import type { JoinBySnapshotOptions, LedgerSnapshot } from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
 import type { PublicEndpoint } from '@heddle/core/internal/node/peer-state'
-import type { ChannelStatus, StatusCaller } from '@heddle/core/internal/node/status/channel-status'
 import { PEER_DEFAULTS } from '../compose/node-defaults.ts'
+import type { ChannelRecord } from '../directory/channel-record.ts'
+import type { JoinBySnapshotOptions, LedgerSnapshot } from '../features/snapshots/ledger-snapshot.ts'
+import { continueInBackground, SnapshotJoins, SnapshotJoinsToken } from '../features/snapshots/snapshot-joins.ts'
+import type { ChannelStatus, StatusCaller } from '../features/status/channel-status.ts'
 import { openRepairing } from '../features/upkeep/closed-repair.ts'
+import { AttemptTurnsToken } from '../features/upkeep/deaths/block-attempts.ts'
 import { PEER_NODE_UPKEEP } from '../features/upkeep/providers.ts'
 import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
-import type { HostedService } from './hosted-service.ts'
+import { JoinedChannels } from './joined-channels.ts'
 import type { NodeDeps, OtherNodes } from './node-deps.ts'
 import { HostedServicesToken, OtherNodesToken } from './node-deps.ts'
 import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
-import { PEER_CHANNEL } from './peer-serving.ts'
-import { continueInBackground, SnapshotJoins, SnapshotJoinsToken } from './snapshot-joins.ts'
+import { PEER_CHANNEL } from './peer-channel-providers.ts'
+import type { HostedService } from './service-plugins/hosted-service.ts'
+import type { PeerHost } from './service-plugins/peer-host.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps, OtherNodes {
@@ -132,7 +132,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     scope.set(PeerAdministrationToken, this.administration)
     const plugins = scope.get(Context.Plugins).services.filter(({ peers }) => peers?.includes(this.name) ?? true)
     if (plugins.length > 0) {
-      const { HostedService } = await import('./hosted-service.ts')
+      const { HostedService } = await import('./service-plugins/hosted-service.ts')
       scope.assertOpen()
       this.services = plugins.map((plugin) => new HostedService(plugin))
     }

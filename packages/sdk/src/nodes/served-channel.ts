@@ -1,9 +1,9 @@
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-import type { RecoveryOptions } from '@heddle/core/internal/flow/order/recovery/recovery-record'
-import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
+import type { ChannelRecord } from '../directory/channel-record.ts'
+import type { RecoveryOptions } from '../features/recovery/recovery-record.ts'
+import type { UnlistedPeers } from '../features/recovery/unlisted-peers.ts'
 import type { NodeDeps } from './node-deps.ts'
-import type { UnlistedPeers } from './unlisted-peers.ts'
 
 /** A channel as the orderer that serves it sees it. */
 interface ServedChannel {

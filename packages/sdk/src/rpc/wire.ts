@@ -9,9 +9,9 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { MspAdmission } from '@heddle/identity-x509/internal/admission/msp-admission'
 import { sharesPort } from '../config/listeners.ts'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
+import { BridgeRoutes } from '../features/fabric-channels/bridge-routes.ts'
 import { credentialsOf } from '../pki/external-key.ts'
 import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
-import { BridgeRoutes } from './bridge-routes.ts'
 
 /** The services that a transport needs from its node's environment. */
 export type WireEnvironment = Pick<Environment, 'clock' | 'random' | 'metrics' | 'logger'>

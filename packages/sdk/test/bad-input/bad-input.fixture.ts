@@ -22,7 +22,7 @@ import {
 } from '@heddle/api/model'
 import { type ClientIdentity } from '@heddle/client'
 import type { Endorser } from '@heddle/core'
-import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
+import type { OrderingHost } from '@heddle/core/internal/order/ordering-host'
 import { CertificateAuthority } from '@heddle/identity-x509'
 import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
 import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'

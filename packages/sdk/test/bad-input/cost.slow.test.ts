@@ -1,5 +1,5 @@
 import { MAX_BLOCK_COST, MAX_TRANSACTION_COST } from '@heddle/api/ledger'
-import { OrderingMetrics } from '@heddle/core/internal/flow/order/ordering-metrics'
+import { OrderingMetrics } from '@heddle/core/internal/order/ordering-metrics'
 import { defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { summarizedRange } from '../../../core/test/support/cost.ts'

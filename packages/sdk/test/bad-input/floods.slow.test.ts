@@ -9,8 +9,8 @@ import {
   ProposalResponsePayload,
   Transaction,
 } from '@heddle/api/model'
-import { SignatureChecks } from '@heddle/core/internal/flow/validate/signature-checks'
-import { checkStructure } from '@heddle/core/internal/flow/validate/transaction-structure'
+import { SignatureChecks } from '@heddle/core/internal/validate/signature-checks'
+import { checkStructure } from '@heddle/core/internal/validate/transaction-structure'
 import { HeddleError, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {

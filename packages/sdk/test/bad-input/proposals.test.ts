@@ -1,5 +1,5 @@
 import { SerializedIdentity, SignatureHeader, SignedProposal } from '@heddle/api/model'
-import { MAX_PROPOSAL_BYTES } from '@heddle/core/internal/flow/endorse/proposal'
+import { MAX_PROPOSAL_BYTES } from '@heddle/core/internal/endorse/proposal'
 import { EndorseError, EndorserError, HeddleError, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {

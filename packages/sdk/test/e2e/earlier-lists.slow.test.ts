@@ -2,12 +2,12 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { NODE_LISTS } from '@heddle/core/internal/flow/snapshot/format'
 import { createNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
 import { configEdits, joinChannel, nodeListEdit } from '@heddle/sdk/admin'
 import { applicationOrganizationOf, captureNode, restoreFiles } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
 import { editAnchorPeers, editEndpoints } from '../../../core/test/support/channel/fabric-tools.fixture.ts'
+import { NODE_LISTS } from '../../src/features/snapshots/format.ts'
 import { CHANNEL, Consortium, eventually, type Member } from '../support/network/consortium.fixture.ts'
 
 const FOREIGN = { host: '127.0.0.1', port: 9 }

@@ -1,6 +1,6 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import type { HistoryStore } from '@heddle/api/internal/ports/history'
-import { keyHistory } from '@heddle/core/internal/flow/commit/key-history'
+import { keyHistory } from '@heddle/core/internal/commit/key-history'
 import { createNetwork, defineChaincode, Tokens } from '@heddle/sdk'
 import { historyPage } from '@heddle/sdk/inspect'
 import type { HistoryOptions } from '@heddle/sdk/types'

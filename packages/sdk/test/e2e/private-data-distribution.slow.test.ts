@@ -7,7 +7,7 @@ import {
   MAX_BATCH_SETS,
   MAX_EXAMINED_BYTES,
   MAX_REQUESTS_PER_PEER,
-} from '@heddle/core/internal/node/peer/private-data/limits'
+} from '@heddle/core/internal/private-data/distribution/limits'
 import {
   OFFER,
   PULL,
@@ -15,7 +15,7 @@ import {
   Request,
   Response,
   Status,
-} from '@heddle/core/internal/node/peer/private-data/protocol'
+} from '@heddle/core/internal/private-data/distribution/protocol'
 import { type ChaincodeStub, createNetwork, MemoryMetrics, type NetworkOptions, systemClock, Tokens } from '@heddle/sdk'
 import { describe, expect, it, vi } from 'vitest'
 

@@ -1,4 +1,4 @@
-import { PULL } from '@heddle/core/internal/node/peer/private-data/protocol'
+import { PULL } from '@heddle/core/internal/private-data/distribution/protocol'
 import { type ChaincodeStub, createNetwork, defineChaincode, type Network, Tokens } from '@heddle/sdk'
 import { listState, privateNamespace, queryState } from '@heddle/sdk/inspect'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'

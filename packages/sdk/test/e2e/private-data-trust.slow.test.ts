@@ -9,7 +9,7 @@ import { EnvelopeView } from '@heddle/api/ledger'
 import { Config, ConfigUpdate, type FabricMSPConfig } from '@heddle/api/model'
 import { type ClientIdentity } from '@heddle/client'
 import { createGateway } from '@heddle/client/host'
-import { PeerLedger } from '@heddle/core/internal/flow/commit/peer-ledger'
+import { PeerLedger } from '@heddle/core/internal/commit/peer-ledger'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { configEdits, joinChannel, rebuildState } from '@heddle/sdk/admin'
 import {

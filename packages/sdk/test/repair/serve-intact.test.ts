@@ -2,11 +2,11 @@ import { BlockStoreError } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/ledger'
 import { SeekBehavior, SeekInfo } from '@heddle/api/model'
 import { systemClock } from '@heddle/api/utilities'
-import type { BlockRepairDeps } from '@heddle/core/internal/flow/scrub/block-repair'
-import { serveIntact } from '@heddle/core/internal/flow/scrub/serve-intact'
 import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { configEdits } from '@heddle/sdk/admin'
 import { beforeAll, describe, expect, it } from 'vitest'
+import type { BlockRepairDeps } from '../../src/features/upkeep/scrub/block-repair.ts'
+import { serveIntact } from '../../src/features/upkeep/scrub/serve-intact.ts'
 
 type Handler = (reader: { readonly identity: Uint8Array }, request: Uint8Array) => AsyncIterable<Uint8Array>
 

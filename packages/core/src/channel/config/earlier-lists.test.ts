@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { editAnchorPeers, editEndpoints } from '../../../test/support/channel/fabric-tools.fixture.ts'
 import { admin1, admin2, ordererAdmin, plainDefinition, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { nextBlock, ordererMetadata, sealBlock, tipOf } from '../../flow/order/block-assembly.ts'
+import { nextBlock, ordererMetadata, sealBlock, tipOf } from '../../order/block-assembly.ts'
 import { genesisBlock } from '../genesis/genesis-block.ts'
 import { applyConfigUpdate } from '../update/config-transaction.ts'
 import {

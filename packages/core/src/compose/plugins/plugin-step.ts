@@ -1,8 +1,8 @@
 import type { PluginContext } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
-import { warnIfSlow } from '@heddle/api/internal/concurrency/warn-if-slow'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import { messageOf } from '@heddle/api/utilities'
+import { warnIfSlow } from '../../concurrency/warn-if-slow.ts'
 
 /**
  * Runs plugin code during a node's start. An untyped error is a bug in the plugin, and is reported with its name.

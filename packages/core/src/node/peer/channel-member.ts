@@ -3,7 +3,7 @@ import { callerOf } from '@heddle/api/internal/channel/preverify'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { messageOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { checkAccess } from '../../flow/endorse/access-control.ts'
+import { checkAccess } from '../../endorse/access-control.ts'
 import { NodeError } from '../errors.ts'
 
 /** The ACL resource that is required to receive a channel's blocks. */

@@ -9,13 +9,13 @@ import type { CommitEvent, ServiceLedger } from '@heddle/api/service'
 import type { Height, StateReader, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable, Tenant } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { type PeerLedger, PeerLedgerToken } from '../../commit/peer-ledger.ts'
+import { type Committer, CommitterToken } from '../../commit/pipeline/committer.ts'
 import type { ConflictAvoidance, HotKey } from '../../extension-points/conflict-avoidance.ts'
 import { ConflictAvoidanceToken } from '../../extension-points/conflict-avoidance.ts'
 import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
-import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
-import { completeSnapshot, completeState } from '../../flow/private-data/complete-reads.ts'
 import { inject, injectable } from '../../injection.ts'
-import { type Committer, CommitterToken } from './committer.ts'
+import { completeSnapshot, completeState } from '../../private-data/complete-reads.ts'
 
 export const LedgerReaderToken = coreToken<LedgerReader>('LedgerReader')
 

@@ -37,9 +37,9 @@ import type { Clock, Metrics } from '@heddle/api/utilities'
 import { noMetrics } from '@heddle/api/utilities'
 import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
-import { Endorser } from '../../../src/flow/endorse/endorser.ts'
-import type { EndorserChannel, EndorserChannelConfig } from '../../../src/flow/endorse/endorser-channel.ts'
-import type { EndorserOptions } from '../../../src/flow/endorse/options.ts'
+import { Endorser } from '../../../src/endorse/endorser.ts'
+import type { EndorserChannel, EndorserChannelConfig } from '../../../src/endorse/endorser-channel.ts'
+import type { EndorserOptions } from '../../../src/endorse/options.ts'
 import {
   approvalName,
   CHAINCODE_SOURCES,
@@ -47,8 +47,8 @@ import {
   metadataKey,
   NAMESPACES,
   RECORDS,
-} from '../../../src/flow/lifecycle/state-layout.ts'
-import { definitionRecord, parametersRecord } from '../../../src/flow/lifecycle/system-chaincode/definition.ts'
+} from '../../../src/lifecycle/state-layout.ts'
+import { definitionRecord, parametersRecord } from '../../../src/lifecycle/system-chaincode/definition.ts'
 
 const text = (value: string): Uint8Array => Buffer.from(value)
 

@@ -21,7 +21,7 @@ import { noMetrics, seededRandom, silentLogger } from '@heddle/api/utilities'
 import { type OrdererChannelPorts, openOrdererChannel } from '../../../../sdk/src/compose/standalone.ts'
 import type { GenesisDefinition } from '../../../src/channel/genesis/definition.ts'
 import { genesisBlock } from '../../../src/channel/genesis/genesis-block.ts'
-import type { OrderingHost } from '../../../src/flow/order/ordering-host.ts'
+import type { OrderingHost } from '../../../src/order/ordering-host.ts'
 import { plainDefinition } from '../channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
 

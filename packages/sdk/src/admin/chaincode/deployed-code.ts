@@ -2,7 +2,7 @@
 
 import { HeddleError } from '@heddle/api'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
-import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
+import { configuredPackageId } from '@heddle/core/internal/lifecycle/packages/configured-package'
 import { checkUpgrade } from './check-upgrade.ts'
 import type { Definition } from './definition-parameters.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'

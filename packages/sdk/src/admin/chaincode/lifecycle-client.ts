@@ -20,8 +20,8 @@ import {
   sha256Hex,
 } from '@heddle/api/model'
 import { collectionPackage } from '@heddle/core/internal/config/collections'
-import { codeFiles, parseChaincodePackage } from '@heddle/core/internal/flow/lifecycle/packages/chaincode-package'
-import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
+import { codeFiles, parseChaincodePackage } from '@heddle/core/internal/lifecycle/packages/chaincode-package'
+import { configuredPackageId } from '@heddle/core/internal/lifecycle/packages/configured-package'
 import type { ChannelConnection, LifecycleCalls } from '../connection.ts'
 import { LOST_RESPONSE_TIMEOUT_MS } from '../limits.ts'
 import { poll } from '../poll.ts'

@@ -4,7 +4,7 @@ import type { ProcessRuntimeOptions } from '@heddle/chaincode-node/process'
 import type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
 import { type PluginCatalog, resolveFirst } from '@heddle/core/internal/compose/plugins/find-plugin'
 import { type LoadedPlugin, loadFromCatalog } from '@heddle/core/internal/compose/plugins/load-plugin'
-import type { DeliverOptions } from '@heddle/core/internal/node/peer/dissemination/deliver-dissemination'
+import type { DeliverOptions } from '@heddle/core/internal/deliver/peer/deliver-dissemination'
 import type { X509IdentityOptions } from '@heddle/identity-x509'
 import type { BlockFilesOptions } from '@heddle/storage/files'
 import type { LevelStateOptions } from '@heddle/storage/level'
@@ -18,7 +18,7 @@ const BUILTIN_PLUGINS: PluginCatalog['builtins'] = {
   inline: () => import('@heddle/chaincode-node/inline'),
   worker: () => import('@heddle/chaincode-node/worker'),
   process: () => import('@heddle/chaincode-node/process'),
-  deliver: () => import('@heddle/core/internal/node/peer/dissemination/plugin'),
+  deliver: () => import('@heddle/core/internal/deliver/peer/plugin'),
 }
 
 const CATALOG: PluginCatalog = { builtins: BUILTIN_PLUGINS, base: import.meta.url }

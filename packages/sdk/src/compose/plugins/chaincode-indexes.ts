@@ -6,12 +6,7 @@ import { ConfigError } from '@heddle/api/internal/config/errors'
 import { isForeignEntry } from '@heddle/api/internal/files/list-folder'
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
-import {
-  INDEX_FOLDER,
-  isFieldName,
-  isIndexFile,
-  parseIndexFiles,
-} from '@heddle/core/internal/flow/lifecycle/packages/index-files'
+import { INDEX_FOLDER, isFieldName, isIndexFile, parseIndexFiles } from '@heddle/core/internal/lifecycle/packages/index-files'
 import { chaincodeModule } from './chaincode-source.ts'
 
 /**

@@ -4,7 +4,7 @@ import type { NetworkPlugins } from '@heddle/core/internal/compose/plugins/netwo
 import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import type { ChaincodePlugins } from '@heddle/core/internal/node/peer/chaincode/chaincode-runtimes'
+import type { ChaincodePlugins } from '@heddle/core/internal/lifecycle/running/chaincode-runtimes'
 import { loadPlugin } from './builtin-plugins.ts'
 import { indexesOf } from './chaincode-indexes.ts'
 import { mainModuleOf, sourceOf } from './chaincode-source.ts'

@@ -8,8 +8,8 @@ import { useFactory } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import type { InteropRules } from '@heddle/core/internal/extension-points/interop-rules'
 import { InteropRulesToken, NO_INTEROP_RULES } from '@heddle/core/internal/extension-points/interop-rules'
-import { haltAtLimits, limitMessage, limitRefusal, rwsetLimit } from '@heddle/core/internal/flow/validate/reached-limits'
 import { NodeDepsToken } from '../../nodes/node-deps.ts'
+import { haltAtLimits, limitMessage, limitRefusal, rwsetLimit } from './reached-limits.ts'
 
 /** For the channel scope of a peer or an orderer. */
 export const FABRIC_CHANNELS: readonly Provider[] = [

@@ -5,9 +5,9 @@ import type { Provider } from '@heddle/core/internal/compose/provider'
 import { later, useFactory } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { ConflictAvoidanceToken, NO_CONFLICT_AVOIDANCE } from '@heddle/core/internal/extension-points/conflict-avoidance'
-import { ProposalHold } from '@heddle/core/internal/node/peer/gateway/proposal-hold'
-import { KeyHolds } from '@heddle/core/internal/node/peer/holds/key-holds'
 import { PeerChannelToken } from '@heddle/core/internal/node/peer/peer-channel'
+import { KeyHolds } from './key-holds.ts'
+import { ProposalHold } from './proposal-hold.ts'
 
 /** For the channel scope of a peer. */
 export const KEY_HOLDS: readonly Provider[] = [

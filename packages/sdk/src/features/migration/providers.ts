@@ -5,14 +5,14 @@ import { Context } from '@heddle/core/internal/compose/context'
 import type { Provider } from '@heddle/core/internal/compose/provider'
 import { later, useFactory, useStep, whenOpen } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
-import { OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
-import { LocalTakeover } from '@heddle/core/internal/node/orderer/takeover'
+import { OrderingHostToken } from '@heddle/core/internal/order/ordering-host'
 import { ProcessContext } from '../../compose/process-context.ts'
-import { ChannelMigration } from '../../nodes/channel-migration.ts'
 import { ConsenterSetToken } from '../../nodes/consenter-set.ts'
 import { NodeDepsToken } from '../../nodes/node-deps.ts'
 import { ServedChannelToken } from '../../nodes/served-channel.ts'
+import { ChannelMigration } from './channel-migration.ts'
 import { consensusSwitch } from './switching.ts'
+import { LocalTakeover } from './takeover.ts'
 
 export const LocalTakeoverToken = coreToken<LocalTakeover>('LocalTakeover')
 const ChannelMigrationToken = coreToken<ChannelMigration>('ChannelMigration')

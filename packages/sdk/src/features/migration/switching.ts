@@ -4,12 +4,12 @@ import type { Provider } from '@heddle/core/internal/compose/provider'
 import { useFactory } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { MigrationSupportToken } from '@heddle/core/internal/extension-points/migration-support'
-import { CatchUpToken } from '@heddle/core/internal/flow/order/catch-up'
-import type { PluginAssignment } from '@heddle/core/internal/flow/order/migration/consensus-switch'
-import { ConsensusSwitch } from '@heddle/core/internal/flow/order/migration/consensus-switch'
-import { OrderedChainToken } from '@heddle/core/internal/flow/order/ordered-chain'
-import { OrdererSetToken } from '@heddle/core/internal/flow/order/orderer-set'
+import { CatchUpToken } from '@heddle/core/internal/order/catch-up'
+import { OrderedChainToken } from '@heddle/core/internal/order/ordered-chain'
+import { OrdererSetToken } from '@heddle/core/internal/order/orderer-set'
 import { ChannelRecoveryToken } from '../recovery/guard.ts'
+import type { PluginAssignment } from './consensus-switch.ts'
+import { ConsensusSwitch } from './consensus-switch.ts'
 
 const SWITCH = {
   consenter: Tokens.Consenter,

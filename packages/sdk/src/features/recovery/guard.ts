@@ -4,11 +4,11 @@ import { useFactory } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { BeforeGenesisToken, ChainGuardToken } from '@heddle/core/internal/extension-points/chain-guard'
 import { MigrationSupportToken } from '@heddle/core/internal/extension-points/migration-support'
-import { CatchUpToken } from '@heddle/core/internal/flow/order/catch-up'
-import { OrderedChainToken } from '@heddle/core/internal/flow/order/ordered-chain'
-import { OrdererSetToken, OrderingOptionsToken } from '@heddle/core/internal/flow/order/orderer-set'
-import { ChannelRecovery } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
-import type { RecoveryOptions } from '@heddle/core/internal/flow/order/recovery/recovery-record'
+import { CatchUpToken } from '@heddle/core/internal/order/catch-up'
+import { OrderedChainToken } from '@heddle/core/internal/order/ordered-chain'
+import { OrdererSetToken, OrderingOptionsToken } from '@heddle/core/internal/order/orderer-set'
+import { ChannelRecovery } from './channel-recovery.ts'
+import type { RecoveryOptions } from './recovery-record.ts'
 
 export const RecoveryOptionsToken = coreToken<RecoveryOptions>('RecoveryOptions')
 export const ChannelRecoveryToken = coreToken<ChannelRecovery>('ChannelRecovery')

@@ -6,14 +6,14 @@ import type { Provider } from '@heddle/core/internal/compose/provider'
 import { useFactory, useStep, whenOpen } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { ChainGuardToken } from '@heddle/core/internal/extension-points/chain-guard'
-import { OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
-import { doubtsOf, openRecovery, readImport, recordCopy, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
+import { OrderingHostToken } from '@heddle/core/internal/order/ordering-host'
 import { ConsenterSetToken } from '../../nodes/consenter-set.ts'
-import { CopyMarkers } from '../../nodes/copy-markers.ts'
 import { NodeDepsToken, SupervisionToken } from '../../nodes/node-deps.ts'
 import { ServedChannelToken } from '../../nodes/served-channel.ts'
 import { UnlistedPeerListenerToken } from '../../nodes/sync-directory.ts'
+import { CopyMarkers } from './copy-markers.ts'
 import { CHAIN_GUARD, RecoveryOptionsToken } from './guard.ts'
+import { doubtsOf, openRecovery, readImport, recordCopy, writeRecovery } from './recovery-file.ts'
 
 const CopyMarkersToken = coreToken<CopyMarkers>('CopyMarkers')
 

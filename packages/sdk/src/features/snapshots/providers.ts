@@ -1,23 +1,23 @@
 // A peer takes snapshots of a ledger, prunes the blocks below one, or starts a ledger from one.
 
 import { coreToken } from '@heddle/api/internal/ports/tokens'
+import { LedgerOriginToken } from '@heddle/core/internal/commit/pipeline/open-ledger'
 import { Context } from '@heddle/core/internal/compose/context'
 import type { Provider, Resolved } from '@heddle/core/internal/compose/provider'
 import { later, stop, useFactory, useStep, whenOpen } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import type { LedgerBase, SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
 import { LedgerBasesToken } from '@heddle/core/internal/extension-points/ledger-base'
-import { assertSupportsSnapshots } from '@heddle/core/internal/flow/snapshot/errors'
-import type { SnapshotReader } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
-import { LedgerOriginToken } from '@heddle/core/internal/node/peer/open-ledger'
-import { TrustedMsps } from '@heddle/core/internal/node/peer/private-data/trusted-msps'
-import { asBase, retainedSnapshot, retainFork, retainSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
-import { ChannelSnapshots, ChannelSnapshotsToken } from '@heddle/core/internal/node/peer/snapshots/channel-snapshots'
-import type { SnapshotProgress } from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
-import { progressLog } from '@heddle/core/internal/node/peer/snapshots/progress-log'
-import { openSnapshot } from '../../ledger-tools/snapshot-folder.ts'
+import { TrustedMsps } from '@heddle/core/internal/private-data/distribution/trusted-msps'
 import { HostedServicesToken, SupervisionToken } from '../../nodes/node-deps.ts'
-import { SnapshotJoinsToken } from '../../nodes/snapshot-joins.ts'
+import { asBase, retainedSnapshot, retainFork, retainSnapshot } from './base.ts'
+import { ChannelSnapshots, ChannelSnapshotsToken } from './channel-snapshots.ts'
+import { assertSupportsSnapshots } from './errors.ts'
+import type { SnapshotProgress } from './ledger-snapshot.ts'
+import { progressLog } from './progress-log.ts'
+import { openSnapshot } from './snapshot-folder.ts'
+import { SnapshotJoinsToken } from './snapshot-joins.ts'
+import type { SnapshotReader } from './snapshot-reader.ts'
 
 /** Returns whether a snapshot has what the peer's blocks give. Without it, a prune trusts the snapshot. */
 export const SnapshotCheckToken = coreToken<(snapshot: SnapshotInfo) => Promise<boolean>>('SnapshotCheck')
@@ -90,7 +90,7 @@ async function openBase(deps: Resolved<typeof BASES>, isEmpty: boolean): Promise
       return retainFork(disk, genesis, await openSnapshot(fork), progress('writing'))
     }
     assertSupportsSnapshots(blocks)
-    const { checkSnapshot } = await import('@heddle/core/internal/node/peer/snapshots/check-snapshot')
+    const { checkSnapshot } = await import('./check-snapshot.ts')
     const snapshot = offer?.snapshot ?? (await openSnapshot(folder!))
     const expected = { channel, hash: offer?.hash, member: genesis && signer.identity }
     await TrustedMsps.startFrom(disk, await checkSnapshot(snapshot, expected, provider, progress('checking')))

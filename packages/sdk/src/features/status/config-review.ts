@@ -1,8 +1,8 @@
 import { OrderError } from '@heddle/api/ordering-service'
 import { pluginCapabilities } from '@heddle/core/internal/channel/config/capabilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-import { capabilityProblem } from '../../status/capability-problem.ts'
-import type { ChannelObserver } from '../../status/channel-observer.ts'
+import { capabilityProblem } from './capability-problem.ts'
+import type { ChannelObserver } from './channel-observer.ts'
 
 /** Refuses the config updates for which the channel's nodes are not ready. See `ConfigReview`. */
 export async function reviewConfig(

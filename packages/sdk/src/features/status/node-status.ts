@@ -1,7 +1,7 @@
 import { coreToken } from '@heddle/api/internal/ports/tokens'
-import type { OrderingCondition } from '@heddle/core/internal/flow/order/ordering-host'
-import type { Scrubber, ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
 import type { PeerChannelCondition } from '@heddle/core/internal/node/peer/peer-channel'
+import type { OrderingCondition } from '@heddle/core/internal/order/ordering-host'
+import type { Scrubber, ScrubStatus } from '../upkeep/scrub/scrubber.ts'
 
 /** The state of one channel on one peer, for operators. */
 export interface PeerChannelStatus extends PeerChannelCondition {

@@ -1,14 +1,14 @@
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { backoffDelay, messageOf, sleep } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
+import { isBlockDamage } from '@heddle/core/internal/commit/errors'
 import type { Resolved } from '@heddle/core/internal/compose/provider'
 import { stop, useFactory } from '@heddle/core/internal/compose/provider'
 import type { Scope } from '@heddle/core/internal/compose/scope'
-import { isBlockDamage } from '@heddle/core/internal/flow/commit/errors'
-import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
-import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
-import { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
+import { SnapshotError } from '../snapshots/errors.ts'
 import { markRestored, NODE, peerRepairOf, repairOf } from './repair-deps.ts'
+import { damagedStore } from './scrub/errors.ts'
+import { ScrubRecord } from './scrub/scrub-record.ts'
 
 const INITIAL_BACKOFF_MS = 500
 const MAX_BACKOFF_MS = 30_000
@@ -67,8 +67,8 @@ function startRepair(node: Resolved<typeof DEPENDENCIES>): ClosedRepair {
   const first = Promise.withResolvers<boolean>()
   let activity = `searching channel ${channel} for damaged blocks`
   async function run(): Promise<void> {
-    const { BlockRepair } = await import('@heddle/core/internal/flow/scrub/block-repair')
-    const { serveIntact } = await import('@heddle/core/internal/flow/scrub/serve-intact')
+    const { BlockRepair } = await import('./scrub/block-repair.ts')
+    const { serveIntact } = await import('./scrub/serve-intact.ts')
     const record = await ScrubRecord.open(environment.disk, channel)
     let [isEndKnown, failures] = [true, 0]
     const blocks = await stores.openDamaged!(channel, async () => {

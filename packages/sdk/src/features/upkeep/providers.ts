@@ -6,10 +6,10 @@ import type { Provider } from '@heddle/core/internal/compose/provider'
 import { stop, useFactory, whenOpen } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { CommitGuardToken } from '@heddle/core/internal/extension-points/commit-guard'
-import { AttemptTurns, AttemptTurnsToken } from '@heddle/core/internal/node/peer/deaths/block-attempts'
-import { DeathWatch, DeathWatchToken } from '@heddle/core/internal/node/peer/deaths/death-watch'
-import { ORDERER_SCRUB, PEER_SCRUB, ScrubToken } from '../../nodes/scrubbing.ts'
 import { SnapshotCheckToken } from '../snapshots/providers.ts'
+import { AttemptTurns, AttemptTurnsToken } from './deaths/block-attempts.ts'
+import { DeathWatch, DeathWatchToken } from './deaths/death-watch.ts'
+import { ORDERER_SCRUB, PEER_SCRUB, ScrubToken } from './scrubbing.ts'
 import { STORE_GUARD } from './store-guard.ts'
 
 const { NodeName: node, ChannelName: channel, Environment: environment } = Tokens

@@ -5,14 +5,14 @@ import { type Disk, DiskError, realClock } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
 import type { Resolved } from '@heddle/core/internal/compose/provider'
-import type { BlockRepairDeps } from '@heddle/core/internal/flow/scrub/block-repair'
-import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
-import type { PeerResultsDeps } from '@heddle/core/internal/flow/scrub/peer-results'
-import type { ScratchState } from '@heddle/core/internal/flow/scrub/reference-state'
-import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
-import { readRecovery, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
-import { retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
 import { NodeDepsToken, SupervisionToken } from '../../nodes/node-deps.ts'
+import { readRecovery, writeRecovery } from '../recovery/recovery-file.ts'
+import { retainedSnapshot } from '../snapshots/base.ts'
+import { DiskWatchToken } from './disk-watch.ts'
+import type { BlockRepairDeps } from './scrub/block-repair.ts'
+import { damagedStore } from './scrub/errors.ts'
+import type { PeerResultsDeps } from './scrub/peer-results.ts'
+import type { ScratchState } from './scrub/reference-state.ts'
 import { ScrubRecordToken } from './store-guard.ts'
 
 /** A replay reads few keys twice. */
@@ -60,7 +60,7 @@ export async function markRestored({ environment: { disk }, channel }: Node): Pr
 }
 
 export async function peerRepairOf(node: Node, stores: Stores, open?: PeerResultsDeps['open']) {
-  const { PeerResults } = await import('@heddle/core/internal/flow/scrub/peer-results')
+  const { PeerResults } = await import('./scrub/peer-results.ts')
   const { channel, environment } = node
   const base = () => retainedSnapshot(environment.disk, channel)
   const checkRoom = (): void => {

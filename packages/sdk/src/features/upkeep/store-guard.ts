@@ -5,8 +5,8 @@ import type { Provider } from '@heddle/core/internal/compose/provider'
 import { later, useFactory } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { StoreGuardToken } from '@heddle/core/internal/extension-points/store-guard'
-import { storeDamaged } from '@heddle/core/internal/flow/scrub/errors'
-import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
+import { storeDamaged } from './scrub/errors.ts'
+import { ScrubRecord } from './scrub/scrub-record.ts'
 
 export const ScrubRecordToken = coreToken<ScrubRecord>('ScrubRecord')
 

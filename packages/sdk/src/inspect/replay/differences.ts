@@ -4,8 +4,8 @@ import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { TxRwSet } from '@heddle/api/ledger'
 import { type KVMetadataEntry, KVMetadataWrite, RangeQueryInfo, sha256Hex } from '@heddle/api/model'
 import { textOf } from '@heddle/chaincode-node/internal/debug/ledger-call'
-import { LEGACY_LIFECYCLE_NAMESPACE } from '@heddle/core/internal/flow/lifecycle/definitions'
-import { keyOfHash } from '@heddle/core/internal/flow/validate/block-state'
+import { LEGACY_LIFECYCLE_NAMESPACE } from '@heddle/core/internal/lifecycle/definitions'
+import { keyOfHash } from '@heddle/core/internal/validate/block-state'
 
 /** One way in which a replay differs from the committed transaction. */
 export interface ReplayDifference {

@@ -62,7 +62,8 @@ export async function openLedgerFolder(folder: string, first = 0): Promise<Async
  */
 export async function openLedgerWithBase(folder: string, snapshot?: string) {
   const path = snapshot ?? (await baseSnapshotIn(folder))
-  const base = path === undefined ? undefined : await (await import('../snapshot-folder.ts')).openSnapshotFolder(path)
+  const base =
+    path === undefined ? undefined : await (await import('../../features/snapshots/snapshot-folder.ts')).openSnapshotFolder(path)
   const first = base === undefined ? 0 : base.info.block + 1
   return { base, first, blocks: await openLedgerFolder(folder, first) }
 }

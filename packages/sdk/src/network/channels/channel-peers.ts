@@ -1,8 +1,8 @@
 import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Clock } from '@heddle/api/utilities'
-import { type LedgerDefinition, readDefinition } from '@heddle/core/internal/flow/lifecycle/definitions'
-import { laggingLast } from '@heddle/core/internal/node/peer/gateway/lagging-peers'
+import { laggingLast } from '@heddle/core/internal/gateway/lagging-peers'
+import { type LedgerDefinition, readDefinition } from '@heddle/core/internal/lifecycle/definitions'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { COMMIT_STALL_TIMEOUT_MS, LAGGING_PEER_TIMEOUT_MS } from '../limits.ts'
 

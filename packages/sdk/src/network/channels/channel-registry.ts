@@ -12,13 +12,13 @@ import { estimateUpdateBytes } from '@heddle/core/internal/channel/update/check-
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 import type { ChannelMembers, NetworkConfig } from '@heddle/core/internal/config/definition'
 import type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
-import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { checkCanOrder } from '../../compose/plugins/check-consenter.ts'
 import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
+import type { ChannelRecord } from '../../directory/channel-record.ts'
 import type { NetworkDirectory } from '../../directory/network-directory.ts'
+import { fabricSettings } from '../../features/fabric-channels/shared-channel.ts'
 import type { OrganizationIdentities } from '../../pki/identities.ts'
-import { fabricSettings } from '../../rpc/shared-channel.ts'
 import { openDirectory } from '../hosting/open-directory.ts'
 import type { Topology } from '../hosting/topology.ts'
 import { administratorOf, checkNodeKeys } from '../identities/check-node-keys.ts'
@@ -67,7 +67,7 @@ export class ChannelRegistry {
       const genesis = await this.organizations.store.genesis(name, async () => {
         const block = await this.createGenesis(channel)
         if (config.folder !== undefined)
-          await (await import('../../nodes/found-on.ts')).foundOn(config.folder, ordererNames(chosen), name)
+          await (await import('../../features/recovery/found-on.ts')).foundOn(config.folder, ordererNames(chosen), name)
         return block
       })
       const peers = chosen.organizations.filter((each) => organizations.includes(each.name)).flatMap((each) => each.peers)

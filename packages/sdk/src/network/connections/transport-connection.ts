@@ -1,7 +1,7 @@
-import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
 import type { Transport } from '@heddle/api/transport'
 import { messageOf, realClock } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import { withTimeout } from '@heddle/core/internal/concurrency/with-timeout'
 import { NodeError } from '@heddle/core/internal/node/errors'
 import { poll } from '../../admin/poll.ts'
 import type { Member } from '../../pki/identities.ts'

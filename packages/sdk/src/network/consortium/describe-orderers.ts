@@ -1,10 +1,10 @@
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import type { ChannelStatus } from '@heddle/core/internal/node/status/channel-status'
-import { OBSERVATION_TIMEOUT_MS } from '@heddle/core/internal/node/status/limits'
-import { statusFromOrderers } from '../../rpc/status-over-transport.ts'
-import { ChannelOrderers } from '../migration/channel-orderers.ts'
-import { schemeOf } from '../migration/migrate-channel.ts'
+import { ChannelOrderers } from '../../features/migration/network/channel-orderers.ts'
+import { schemeOf } from '../../features/migration/network/migrate-channel.ts'
+import type { ChannelStatus } from '../../features/status/channel-status.ts'
+import { OBSERVATION_TIMEOUT_MS } from '../../features/status/limits.ts'
+import { statusFromOrderers } from '../../features/status/status-over-transport.ts'
 import { openNetwork } from '../open-network.ts'
 
 /**

@@ -8,7 +8,7 @@ import {
   type LocalSettings,
   readSettings,
   recordSettings,
-} from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
+} from '@heddle/core/internal/lifecycle/running/recorded-settings'
 import { type SettingChange, settingChange } from '../../admin/chaincode/upgrade.ts'
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { storable } from '../../compose/plugins/ordering-record.ts'

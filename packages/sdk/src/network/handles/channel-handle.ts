@@ -18,7 +18,7 @@ import {
 } from '@heddle/core/internal/channel/update/edit-config'
 import { forced } from '@heddle/core/internal/channel/update/force'
 import type { ChaincodeDefinition, OrganizationDefinition } from '@heddle/core/internal/config/definition'
-import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
+import { configuredPackageId } from '@heddle/core/internal/lifecycle/packages/configured-package'
 import { NodeError } from '@heddle/core/internal/node/errors'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { supersedes } from '@heddle/identity-x509/internal/msp/revocation-list'
@@ -27,8 +27,8 @@ import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
 import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
 import { checkOptions } from '../../admin/check-options.ts'
 import { signUpdate, submitUpdate, updateEnvelope } from '../../admin/config-update.ts'
-import type { MigrateOptions, MigrationResult } from '../../admin/migration/types.ts'
 import { resolveOrganization } from '../../config/resolve-config.ts'
+import type { MigrateOptions, MigrationResult } from '../../features/migration/steps/types.ts'
 import type { ReplayResult } from '../../inspect/replay/replay-transaction.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from '../channels/channel-peers.ts'
@@ -193,7 +193,7 @@ export class NetworkChannel {
     const options = given as MigrateOptions
     const { deps, name } = this
     checkOptions(options, MIGRATE_OPTIONS)
-    const { migrateChannel } = await import('../migration/migrate-channel.ts')
+    const { migrateChannel } = await import('../../features/migration/network/migrate-channel.ts')
     const run = () => deps.channels.updateMutex.run(name, () => migrateChannel(deps, name, options))
     return deps.channels.migrationMutex.run(run)
   }

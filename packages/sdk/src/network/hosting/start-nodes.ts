@@ -1,5 +1,5 @@
-import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import type { Clock } from '@heddle/api/utilities'
+import { awaitAll } from '@heddle/core/internal/concurrency/await-all'
 import { FAILED_START_GRACE_MS } from '../limits.ts'
 
 /**

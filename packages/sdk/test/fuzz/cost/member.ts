@@ -1,7 +1,7 @@
 // Turns a tree into bytes, and completes them as a member would: with a fresh nonce, the right hashes, and valid signatures.
 import { createHash, createPrivateKey, type KeyObject, randomBytes, randomInt } from 'node:crypto'
 import { KVRWSet, type KVWrite, SerializedIdentity, varint } from '@heddle/api/model'
-import type { WriteSetId } from '@heddle/core/internal/node/peer/private-data/transient-store'
+import type { WriteSetId } from '@heddle/core/internal/private-data/distribution/transient-store'
 import { type Mint, signAs } from './certificates.ts'
 import { find, isFragment, type Node } from './tree.ts'
 

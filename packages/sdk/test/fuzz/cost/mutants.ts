@@ -10,7 +10,7 @@ export const MUTANTS = [
   },
   {
     name: 'the committer copies the endorsements for each collection',
-    file: `${core}/flow/private-data/block-writes.ts`,
+    file: `${core}/private-data/block-writes.ts`,
     find: 'endorsements: action.endorsements',
     replace: 'endorsements: [...action.endorsements]',
   },
@@ -27,7 +27,7 @@ export const STATE_MUTANTS = [
   {
     name: 'a definition is decoded again for each collection',
     steps: ['define', 'hide'],
-    file: `${core}/flow/lifecycle/definitions.ts`,
+    file: `${core}/lifecycle/definitions.ts`,
     find: 'reads.set(chaincode, { version, read })',
     replace: '',
   },
@@ -49,7 +49,7 @@ export const STATE_MUTANTS = [
   {
     name: 'each range query passes over the deleted keys again',
     steps: ['put', 'list'],
-    file: `${core}/flow/validate/mvcc.ts`,
+    file: `${core}/validate/mvcc.ts`,
     find: 'queries.length > 1 && isPublicNamespace(namespace)',
     replace: 'false',
   },

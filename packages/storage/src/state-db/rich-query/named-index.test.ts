@@ -1,4 +1,4 @@
-import { parseIndexFiles } from '@heddle/core/internal/flow/lifecycle/packages/index-files'
+import { parseIndexFiles } from '@heddle/core/internal/lifecycle/packages/index-files'
 import { expect, it } from 'vitest'
 import { applyNamedIndex } from './named-index.ts'
 
