@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, expect, it } from 'vitest'
 import { resolveConfig } from '../../../sdk/src/config/resolve-config.ts'
-import { type CollectionDefinition, collectionConfigs } from './collections.ts'
+import type { CollectionDefinition } from './collection-definition.ts'
+import { collectionConfigs } from './collections.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'heddle-collections-'))
 afterAll(() => rmSync(folder, { recursive: true }))

@@ -4,8 +4,8 @@ import type { Address } from '@heddle/api/internal/model/address'
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
 import type { PluginReference } from '@heddle/api/utilities'
 import type { ChaincodeValue } from './chaincode-value.ts'
-import type { CollectionDefinition } from './collections.ts'
-import { type FabricChannelConfig } from './fabric-channel.ts'
+import type { CollectionDefinition } from './collection-definition.ts'
+import type { FabricChannelConfig } from './fabric-channel.ts'
 
 export type { Address, PluginReference }
 

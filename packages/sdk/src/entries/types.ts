@@ -71,9 +71,9 @@ export type {
   NodeScope,
   PublicMembers,
 } from '@heddle/core/internal/compose/container'
-export type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+export type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 export type { ChaincodeValue } from '@heddle/core/internal/config/chaincode-value'
-export type { CollectionDefinition } from '@heddle/core/internal/config/collections'
+export type { CollectionDefinition } from '@heddle/core/internal/config/collection-definition'
 export type {
   Address,
   AuthorityConfig,

@@ -1,12 +1,13 @@
 import type { PluginContext } from '@heddle/api'
 import type { BlockStoreProvider } from '@heddle/api/block-store'
 import { Retrier } from '@heddle/api/internal/concurrency/retrier'
+import { suggestion } from '@heddle/api/internal/config/nearest'
 import { systemRandom } from '@heddle/api/internal/environment/random'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import { InProcessHub } from '@heddle/api/internal/transport/in-process-transport'
 import type { Disk } from '@heddle/api/utilities'
 import { noMetrics, systemClock } from '@heddle/api/utilities'
-import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import type { HostedContext } from '@heddle/core/internal/compose/plugins/plugin-faults'
 import { RETRIER } from '@heddle/core/internal/compose/plugins/plugin-faults'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
@@ -15,6 +16,7 @@ import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-po
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { createLogger } from '../compose/network.ts'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
+import { BackupError } from '../features/upkeep/backup/errors.ts'
 
 /** A peer or an orderer of a configuration. */
 export interface NodeInConfig {
@@ -100,4 +102,24 @@ export async function openStoppedNode(config: NetworkConfig, { name, role, mspId
       }
     },
   }
+}
+
+/**
+ * Returns the role, the organization and the folder of a configured node.
+ *
+ * @throws BackupError
+ */
+export function locateNode(
+  config: NetworkConfig,
+  node: string,
+  code: 'BACKUP_NOT_POSSIBLE' | 'BACKUP_FOREIGN' | 'RECOVERY_NOT_POSSIBLE',
+) {
+  const nodes = configuredNodes(config)
+  const found = nodes.find(({ name }) => name === node)
+  if (found === undefined) {
+    const names = nodes.map(({ name }) => name)
+    throw new BackupError(code, `${node} is not a peer or an orderer of this configuration${suggestion(node, names)}`, { node })
+  }
+  if (config.folder === undefined) throw new BackupError('BACKUP_NOT_POSSIBLE', `network ${config.name} has no data folder`)
+  return { ...found, dataFolder: config.folder, folder: new DataFolder(config.folder).node(node) }
 }

@@ -1,30 +1,16 @@
-import { PLUGIN_API, type Plugin, type PluginContext, type PluginKind } from '@heddle/api'
+import { PLUGIN_API, type Plugin, type PluginKind } from '@heddle/api'
 import { checkShape, pathText } from '@heddle/api/internal/config/check-shape'
 import { missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { Consenter } from '@heddle/api/ordering-service'
-import { type PluginKinds, pluginBrand } from '@heddle/api/utilities'
+import { pluginBrand } from '@heddle/api/utilities'
 import type { PluginReference } from '../../config/definition.ts'
 import { findPlugin, type PluginCatalog } from './find-plugin.ts'
+import type { LoadedPlugin } from './network-plugins.ts'
 import { attributeFaults, type HostedContext, RETRIER } from './plugin-faults.ts'
 import { PLUGIN_KINDS } from './plugin-kinds.ts'
 import { checkOptions, effectiveOptions } from './plugin-options.ts'
 import { pluginStep } from './plugin-step.ts'
-
-/** A plugin whose metadata and options were checked. */
-export interface LoadedPlugin<K extends PluginKind = PluginKind> {
-  readonly name: string
-  readonly kind: K
-  readonly capabilities: PluginKinds[K]['capabilities']
-  readonly plugin: Plugin<K, never>
-  /** The options that `create` passes to the plugin. */
-  readonly options: unknown
-  /** See `Plugin.nodeFolders`. */
-  nodeFolders(): readonly string[]
-  /** See `Plugin.check`. `create` includes it. */
-  check(context: Parameters<NonNullable<Plugin['check']>>[0]): void
-  create(context: PluginContext): Promise<PluginKinds[K]['product']>
-}
 
 /**
  * Finds a plugin and checks its shape, kind, API version and options before any of its functions runs.

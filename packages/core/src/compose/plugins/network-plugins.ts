@@ -1,5 +1,21 @@
+import type { Plugin, PluginContext, PluginKind } from '@heddle/api'
+import type { PluginKinds } from '@heddle/api/utilities'
 import type { PeerServiceConfig } from '../../config/definition.ts'
-import type { LoadedPlugin } from './load-plugin.ts'
+
+/** A plugin whose metadata and options were checked. */
+export interface LoadedPlugin<K extends PluginKind = PluginKind> {
+  readonly name: string
+  readonly kind: K
+  readonly capabilities: PluginKinds[K]['capabilities']
+  readonly plugin: Plugin<K, never>
+  /** The options that `create` passes to the plugin. */
+  readonly options: unknown
+  /** See `Plugin.nodeFolders`. */
+  nodeFolders(): readonly string[]
+  /** See `Plugin.check`. `create` includes it. */
+  check(context: Parameters<NonNullable<Plugin['check']>>[0]): void
+  create(context: PluginContext): Promise<PluginKinds[K]['product']>
+}
 
 /** The plugins of a network, checked but not yet created. */
 export interface NetworkPlugins {

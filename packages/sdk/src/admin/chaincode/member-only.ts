@@ -1,7 +1,7 @@
 // A new collection is for members only unless its definition says `false`. These functions explain the two cases in which that default
 // surprises: the ledger already has the collection without it, or another organization's tools have another default.
 
-import type { CollectionDefinition } from '@heddle/core/internal/config/collections'
+import type { CollectionDefinition } from '@heddle/core/internal/config/collection-definition'
 import type { DefinitionParameters } from './definition-parameters.ts'
 import type { ApprovalStatus } from './lifecycle-client.ts'
 

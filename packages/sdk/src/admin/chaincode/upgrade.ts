@@ -7,7 +7,8 @@ import { parseApplicationPolicy } from '@heddle/core/internal/channel/policy/app
 import { implies } from '@heddle/core/internal/channel/policy/implication'
 import type { PolicyShape } from '@heddle/core/internal/channel/policy/policy'
 import { policyText } from '@heddle/core/internal/channel/policy/policy-text'
-import { type CollectionDefinition, collectionConfigs } from '@heddle/core/internal/config/collections'
+import type { CollectionDefinition } from '@heddle/core/internal/config/collection-definition'
+import { collectionConfigs } from '@heddle/core/internal/config/collections'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 
 /** The settings of a chaincode that are on the ledger. */

@@ -1,5 +1,5 @@
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
-import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import { CONSORTIUM_ORDERING } from '@heddle/core/internal/config/defaults'
 import type { NetworkConfig, OrdererOrganizationConfig, OrderingChoice } from '@heddle/core/internal/config/definition'
 import { loadPlugin } from './builtin-plugins.ts'

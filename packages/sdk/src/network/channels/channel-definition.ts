@@ -7,7 +7,7 @@ import {
   DEFAULT_CAPABILITIES,
   type GenesisDefinition,
 } from '@heddle/core/internal/channel/genesis/definition'
-import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import { effectiveOptions } from '@heddle/core/internal/compose/plugins/plugin-options'
 import type {
   Address,

@@ -9,7 +9,7 @@ import { compareConfig } from '@heddle/core/internal/channel/config/compare-conf
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import { genesisBlock, genesisConfig } from '@heddle/core/internal/channel/genesis/genesis-block'
 import { estimateUpdateBytes } from '@heddle/core/internal/channel/update/check-lock-out'
-import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import type { ChannelMembers, NetworkConfig } from '@heddle/core/internal/config/definition'
 import type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
 import { checkCanOrder } from '../../compose/plugins/check-consenter.ts'

@@ -1,6 +1,6 @@
 import { NetworkError, PluginError } from '@heddle/api/internal/ports/network-errors'
 import { MAX_TIMER_MS, messageOf, systemClock } from '@heddle/api/utilities'
-import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { poll } from '../../../admin/poll.ts'
 import { loadPlugin } from '../../../compose/plugins/builtin-plugins.ts'

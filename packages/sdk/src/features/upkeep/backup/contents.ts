@@ -1,9 +1,3 @@
-import { suggestion } from '@heddle/api/internal/config/nearest'
-import { DataFolder } from '@heddle/api/internal/files/data-folder'
-import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { configuredNodes } from '../../../ledger-tools/stopped-node.ts'
-import { BackupError } from './errors.ts'
-
 /** What a backup says about itself. */
 export interface BackupInfo {
   readonly network: string
@@ -56,26 +50,6 @@ const PATHS: readonly RegExp[] = [
 export function isBackupPath(path: string): boolean {
   const isPlain = path.split('/').every((name) => name !== '.' && name !== '..' && /^[^\\:\p{Cc}]+$/u.test(name))
   return isPlain && PATHS.some((pattern) => pattern.test(path))
-}
-
-/**
- * Returns the role, the organization and the folder of a configured node.
- *
- * @throws BackupError
- */
-export function locateNode(
-  config: NetworkConfig,
-  node: string,
-  code: 'BACKUP_NOT_POSSIBLE' | 'BACKUP_FOREIGN' | 'RECOVERY_NOT_POSSIBLE',
-) {
-  const nodes = configuredNodes(config)
-  const found = nodes.find(({ name }) => name === node)
-  if (found === undefined) {
-    const names = nodes.map(({ name }) => name)
-    throw new BackupError(code, `${node} is not a peer or an orderer of this configuration${suggestion(node, names)}`, { node })
-  }
-  if (config.folder === undefined) throw new BackupError('BACKUP_NOT_POSSIBLE', `network ${config.name} has no data folder`)
-  return { ...found, dataFolder: config.folder, folder: new DataFolder(config.folder).node(node) }
 }
 
 /** The first entry of an archive, and the format that it names. */

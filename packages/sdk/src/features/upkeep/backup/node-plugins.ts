@@ -1,5 +1,5 @@
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
-import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { loadPlugin } from '../../../compose/plugins/builtin-plugins.ts'
 import { loadPlugins } from '../../../compose/plugins/load-plugins.ts'

@@ -1,7 +1,7 @@
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { locateNode } from '../../../ledger-tools/stopped-node.ts'
 import { isFatal, readDeaths, writeDeaths } from '../deaths/death-record.ts'
-import { locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 
 /**

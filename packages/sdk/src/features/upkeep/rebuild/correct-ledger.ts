@@ -1,6 +1,5 @@
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { openStoppedNode } from '../../../ledger-tools/stopped-node.ts'
-import { locateNode } from '../backup/contents.ts'
+import { locateNode, openStoppedNode } from '../../../ledger-tools/stopped-node.ts'
 import { BackupError } from '../backup/errors.ts'
 import { ScrubRecord } from '../scrub/scrub-record.ts'
 
