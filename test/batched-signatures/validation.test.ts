@@ -9,7 +9,6 @@ import { expect, it } from 'vitest'
 import { inSlices } from '../../packages/api/src/concurrency/work-slices.ts'
 import { channelConfigFrom } from '../../packages/core/src/channel/config/load-config.ts'
 import { applyConfigUpdate } from '../../packages/core/src/channel/update/config-transaction.ts'
-import { addCapability } from '../../packages/core/src/channel/update/edit-config.ts'
 import { EndorsementSigner } from '../../packages/core/src/endorse/endorsement-signer.ts'
 import { OwnSignatures } from '../../packages/core/src/validate/own-signatures.ts'
 import { SignatureChecks } from '../../packages/core/src/validate/signature-checks.ts'
@@ -25,6 +24,7 @@ import {
   TestLedger,
   transaction,
 } from '../../packages/core/test/support/validate/test-ledger.fixture.ts'
+import { addCapability } from '../../packages/sdk/src/channel-config/edit-config.ts'
 import { alwaysBatching, isBatched } from './signatures.fixture.ts'
 
 const provider: IdentityProvider = { ...plainProvider, signatureFormat: () => batchedFormat }

@@ -1,8 +1,8 @@
 import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
+import { setMaintenance } from '../../../sdk/src/channel-config/edit-config.ts'
 import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { envelope, settled, testOrderer } from '../../test/support/order/ordering.fixture.ts'
-import { setMaintenance } from '../channel/update/edit-config.ts'
 import { AdmissionLimit } from './admission-limit.ts'
 
 const MB = 1_000_000

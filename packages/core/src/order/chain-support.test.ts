@@ -1,12 +1,12 @@
 import { EnvelopeView } from '@heddle/api/ledger'
 import { MSPPrincipalClassification } from '@heddle/api/model'
 import { expect, it } from 'vitest'
+import { setPolicy } from '../../../sdk/src/channel-config/edit-config.ts'
 import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
 import { testOrderer } from '../../test/support/order/ordering.fixture.ts'
 import { BLOCK_VALIDATION } from '../channel/block/block-signers.ts'
 import { applyConfigUpdate } from '../channel/update/config-transaction.ts'
-import { setPolicy } from '../channel/update/edit-config.ts'
 import { configEnvelope } from '../channel/update/sign-update.ts'
 
 it('refuses envelopes under a key whose blocks peers would refuse', async () => {

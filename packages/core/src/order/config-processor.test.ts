@@ -1,11 +1,11 @@
 import { EnvelopeView } from '@heddle/api/ledger'
 import { HeaderType, LastConfig, Metadata } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { setBatchSize, setConsensusType, setMaintenance } from '../../../sdk/src/channel-config/edit-config.ts'
 import { admin1, admin2, ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, settled, type TestOrderer, testOrderer } from '../../test/support/order/ordering.fixture.ts'
 import { applyConfigUpdate } from '../channel/update/config-transaction.ts'
-import { setBatchSize, setConsensusType, setMaintenance } from '../channel/update/edit-config.ts'
 import { configEnvelope } from '../channel/update/sign-update.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })

@@ -6,10 +6,10 @@ import {
 } from '@heddle/api/internal/ordering/limits'
 import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
+import { setAnchorPeers, setBatchSize } from '../../../sdk/src/channel-config/edit-config.ts'
 import { admin1, ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
 import { settled, testOrderer } from '../../test/support/order/ordering.fixture.ts'
-import { setAnchorPeers, setBatchSize } from '../channel/update/edit-config.ts'
 import { ConfigScheduler } from './config-scheduler.ts'
 
 it('lets submitters take turns', async () => {

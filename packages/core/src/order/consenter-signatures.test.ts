@@ -6,18 +6,18 @@ import { BlockMetadataIndex, HeaderType, Metadata, OrdererBlockMetadata } from '
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
 import { describe, expect, it, vi } from 'vitest'
 import { enroll, rootAuthority } from '../../../identity-x509/test/support/identity/msp.fixture.ts'
-import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
-import { plainProvider, plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
-import { BftOrderers, bftDefinition, bftNode } from '../../test/support/order/bft.fixture.ts'
-import { envelope, HeldStore, testOrderer } from '../../test/support/order/ordering.fixture.ts'
-import { checkBlockSignatures } from '../channel/block/block-acceptance.ts'
 import {
   addConsenter,
   revokeCertificates,
   setBatchTimeout,
   setConsensusType,
   setConsenterMapping,
-} from '../channel/update/edit-config.ts'
+} from '../../../sdk/src/channel-config/edit-config.ts'
+import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
+import { plainProvider, plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
+import { BftOrderers, bftDefinition, bftNode } from '../../test/support/order/bft.fixture.ts'
+import { envelope, HeldStore, testOrderer } from '../../test/support/order/ordering.fixture.ts'
+import { checkBlockSignatures } from '../channel/block/block-acceptance.ts'
 
 const { SIGNATURES } = BlockMetadataIndex
 const code = (value: string) => expect.objectContaining({ code: value })

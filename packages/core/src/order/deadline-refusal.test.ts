@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
+import { setBatchTimeout } from '../../../sdk/src/channel-config/edit-config.ts'
 import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { settled, type TestOrderer, testOrderer } from '../../test/support/order/ordering.fixture.ts'
 import { transaction } from '../../test/support/validate/test-ledger.fixture.ts'
-import { setBatchTimeout } from '../channel/update/edit-config.ts'
 
 const responding = (message: string) =>
   transaction({}, { action: (action) => ({ ...action, response: { status: 200, message } }) })

@@ -1,10 +1,10 @@
 import { Block } from '@heddle/api/ledger'
 import { Metadata, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { setBatchSize, setMaintenance } from '../../../sdk/src/channel-config/edit-config.ts'
 import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, HeldStore, settled, type TestOrderer, testOrderer, Wire } from '../../test/support/order/ordering.fixture.ts'
-import { setBatchSize, setMaintenance } from '../channel/update/edit-config.ts'
 import { RESERVED_BLOCK_BYTES } from '../deliver/limits.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })

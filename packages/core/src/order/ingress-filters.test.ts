@@ -2,11 +2,11 @@ import type { IdentityProvider } from '@heddle/api'
 import { MAX_PENDING_SLOW_SIGNATURES } from '@heddle/api/internal/ordering/limits'
 import { Envelope, HeaderType } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { setMaintenance } from '../../../sdk/src/channel-config/edit-config.ts'
 import { ordererAdmin, plainDefinition, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, settled, testOrderer, textsOf } from '../../test/support/order/ordering.fixture.ts'
 import { transaction } from '../../test/support/validate/test-ledger.fixture.ts'
-import { setMaintenance } from '../channel/update/edit-config.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })
 

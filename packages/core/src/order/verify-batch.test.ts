@@ -4,13 +4,13 @@ import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { ChannelHeader, type Config, ConfigEnvelope, Envelope, HeaderType, Payload } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
+import { setBatchTimeout, setConsensusType, setMaintenance, setPolicy } from '../../../sdk/src/channel-config/edit-config.ts'
 import { ordererAdmin, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
 import { summarizedRange } from '../../test/support/cost.ts'
 import { BftOrderers } from '../../test/support/order/bft.fixture.ts'
 import { envelope, HeldStore, settled, testOrderer } from '../../test/support/order/ordering.fixture.ts'
 import { transaction } from '../../test/support/validate/test-ledger.fixture.ts'
-import { setBatchTimeout, setConsensusType, setMaintenance, setPolicy } from '../channel/update/edit-config.ts'
 
 const code = (value: string) => expect.objectContaining({ code: value })
 const verify = (orderers: BftOrderers, ...envelopes: Uint8Array[]) => orderers.host().verify({ envelopes, isConfig: false })

@@ -14,6 +14,7 @@ import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { PrivateFileStore } from '@heddle/storage/internal/private-data/private-file-store'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { collectionConfigs } from '../../../sdk/src/config/collections.ts'
 import {
   actionOf,
   fakeConfig,
@@ -25,7 +26,6 @@ import {
 } from '../../test/support/endorse/endorsement.fixture.ts'
 import { PeerLedger } from '../commit/peer-ledger.ts'
 import { firstPage } from '../commit/state-scan.ts'
-import { collectionConfigs } from '../config/collections.ts'
 import { Endorser } from '../endorse/endorser.ts'
 import { readDefinition } from '../lifecycle/definitions.ts'
 import { replay } from '../validate/replay.ts'

@@ -13,6 +13,7 @@ import {
 } from '@heddle/api/model'
 import { STATE_PAGE_BYTES, type StateReader } from '@heddle/api/state-db'
 import { describe, expect, it } from 'vitest'
+import { setCapabilities } from '../../../sdk/src/channel-config/edit-config.ts'
 import { admin1, admin2, plainChannel, updateTo } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../test/support/channel/plain-identity.fixture.ts'
 import {
@@ -27,7 +28,6 @@ import {
 } from '../../test/support/validate/test-ledger.fixture.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { applyConfigUpdate } from '../channel/update/config-transaction.ts'
-import { setCapabilities } from '../channel/update/edit-config.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from './config-state.ts'
 import { ValidationHalted } from './errors.ts'
 

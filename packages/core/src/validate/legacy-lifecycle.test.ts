@@ -8,6 +8,7 @@ import {
   CollectionConfigPackage,
 } from '@heddle/api/model'
 import { beforeEach, describe, expect, it } from 'vitest'
+import { setCapabilities } from '../../../sdk/src/channel-config/edit-config.ts'
 import { admin1, plainChannel } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../test/support/channel/plain-identity.fixture.ts'
 import {
@@ -21,7 +22,6 @@ import {
 } from '../../test/support/validate/test-ledger.fixture.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
-import { setCapabilities } from '../channel/update/edit-config.ts'
 
 // Every expected code is that of a Fabric peer on a channel with application capability V1_4_2.
 

@@ -1,14 +1,13 @@
 import { PolicyError } from '@heddle/api/internal/channel/errors'
 import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { suggestion } from '@heddle/api/internal/config/nearest'
-import {} from '@heddle/core/internal/channel/config/acls'
 import { isElementName } from '@heddle/core/internal/channel/config/names'
-import { aclResourceProblem, policyNameProblem } from '@heddle/core/internal/channel/config/setting-problems'
 import { APPLICATION_POLICIES, CHANNEL_POLICIES } from '@heddle/core/internal/channel/genesis/default-policies'
 import { isImplicitMetaText, parseImplicitMetaPolicy } from '@heddle/core/internal/channel/policy/implicit-meta'
 import { parseSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
 import { unsatisfiableReasons } from '@heddle/core/internal/channel/policy/satisfiability'
 import type { ChannelMembers, NetworkConfig } from '@heddle/core/internal/config/definition'
+import { aclResourceProblem, policyNameProblem } from '../channel-config/setting-problems.ts'
 import { nodesOnChannel } from './channel-nodes.ts'
 
 /** The policies that each organization of a new channel has, to which implicit meta policies can refer. */

@@ -2,8 +2,8 @@ import { PolicyError } from '@heddle/api/internal/channel/errors'
 import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { mspSuggestion } from '@heddle/api/internal/config/nearest'
 import { parseApplicationPolicy } from '@heddle/core/internal/channel/policy/application-policy'
-import { collectionProblems } from '@heddle/core/internal/config/collections'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
+import { collectionProblems } from './collections.ts'
 
 /** Returns the problems in a chaincode's endorsement policy and collections. */
 export function chaincodePolicyProblems(chaincode: ChaincodeConfig): Problem[] {

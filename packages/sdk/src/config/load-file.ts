@@ -4,9 +4,9 @@ import { pathToFileURL } from 'node:url'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { decodeText } from '@heddle/api/internal/files/text'
 import type { NetworkConfig, NetworkDefinition } from '@heddle/core/internal/config/definition'
-import { expandVariables } from '@heddle/core/internal/config/variables'
 import { resolveConfig, throwIfAny } from './resolve-config.ts'
 import { NETWORK_SCHEMA } from './schema.ts'
+import { expandVariables } from './variables.ts'
 
 /** The maximum size of a configuration file, far above any real one. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024

@@ -4,7 +4,6 @@ import type { Plugin, PluginKind } from '@heddle/api'
 import { checkShape, type Problem, pathText, pluginObject } from '@heddle/api/internal/config/check-shape'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { scaledToMemory } from '@heddle/api/utilities'
-import { readCollectionsFile } from '@heddle/core/internal/config/collections'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import type {
   AuthorityConfig,
@@ -30,6 +29,7 @@ import type {
 } from '@heddle/core/internal/config/definition'
 import { resolveFabricChannels } from '@heddle/core/internal/config/fabric-channel'
 import { channelPolicyProblems } from './channel-rules.ts'
+import { readCollectionsFile } from './collections.ts'
 import { consortiumProblems, joinedChannelNames } from './consortium.ts'
 import { contradictions, type Organizations, organizationProblems, sourceProblems } from './contradictions.ts'
 import { chaincodePolicyProblems } from './endorsement-policy.ts'

@@ -1,6 +1,6 @@
 import type { Schema } from '@heddle/api/internal/config/check-shape'
-import { CHAINCODE_SCHEMA } from '@heddle/core/internal/config/chaincode-schema'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
+import { CHAINCODE_SCHEMA } from './chaincode-schema.ts'
 import {
   ADDRESS,
   BYTES,
@@ -13,7 +13,7 @@ import {
   plugin,
   pluginChoice,
   withDefault,
-} from '@heddle/core/internal/config/schema-parts'
+} from './schema-parts.ts'
 
 const BATCH: Schema = {
   type: 'object',

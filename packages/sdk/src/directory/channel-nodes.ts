@@ -8,9 +8,9 @@ import { acceptsBlocksOf } from '@heddle/core/internal/channel/block/block-signe
 import type { ChannelConfig, ListedNode, OrdererOrganization } from '@heddle/core/internal/channel/config/channel-config'
 import { isAddress, isNodeName, MAX_LISTED_NODES } from '@heddle/core/internal/channel/config/listed-nodes'
 import { keyFingerprint, type RaftEntry, raftConsenters } from '@heddle/core/internal/channel/config/raft-consenters'
-import { tlsAuthoritiesOf } from '@heddle/core/internal/channel/config/tls-authorities'
 import { memberOf } from '@heddle/core/internal/channel/policy/signed-data'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
+import { tlsAuthoritiesOf } from '../channel-config/tls-authorities.ts'
 
 /** A peer or orderer as a channel config describes it. */
 export interface LedgerNode {

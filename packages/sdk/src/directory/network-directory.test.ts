@@ -1,10 +1,10 @@
 import { silentLogger } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
-import { removeOrganization, setNodes } from '@heddle/core/internal/channel/update/edit-config'
 import { describe, expect, it } from 'vitest'
 import { plainChannel } from '../../../core/test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../core/test/support/channel/plain-identity.fixture.ts'
+import { removeOrganization, setNodes } from '../channel-config/edit-config.ts'
 import { type ConfiguredNode, NetworkDirectory } from './network-directory.ts'
 
 const genesis = plainChannel()

@@ -19,15 +19,6 @@ export type { BatchLimits } from '@heddle/core/internal/channel/genesis/definiti
 export { genesisBlock } from '@heddle/core/internal/channel/genesis/genesis-block'
 export { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
 export { applyConfigUpdate } from '@heddle/core/internal/channel/update/config-transaction'
-export {
-  addConsenter,
-  removeConsenter,
-  setBatchSize,
-  setConsensusType,
-  setConsenterIdentity,
-  setConsenterMapping,
-  setMaintenance,
-} from '@heddle/core/internal/channel/update/edit-config'
 export { readConsenterMapping } from '@heddle/core/internal/channel/update/edit-consenters'
 export { configEnvelope, configUpdateEnvelope, signConfigUpdate } from '@heddle/core/internal/channel/update/sign-update'
 export { DeliverDissemination } from '@heddle/core/internal/deliver/peer/deliver-dissemination'
@@ -45,6 +36,15 @@ export type { MemoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 export { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 export { MemoryHistory } from '@heddle/storage/internal/history/memory-history'
 export { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
+export {
+  addConsenter,
+  removeConsenter,
+  setBatchSize,
+  setConsensusType,
+  setConsenterIdentity,
+  setConsenterMapping,
+  setMaintenance,
+} from '../channel-config/edit-config.ts'
 export { openOrdererChannel, openPeerChannel } from '../compose/standalone.ts'
 export { localNodes } from '../nodes/local-nodes.ts'
 export { MemoryMetrics } from '../observability/metrics.ts'

@@ -1,8 +1,8 @@
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import type { Config } from '@heddle/api/model'
-import { addConsenter, readConsenterMapping, setConsenterIdentity } from '@heddle/core/internal/channel/update/edit-config'
-import { type NetworkConfig } from '@heddle/core/internal/config/definition'
+import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { presentedCertificate } from '@heddle/identity-x509'
+import { addConsenter, readConsenterMapping, setConsenterIdentity } from '../channel-config/edit-config.ts'
 import { badEdit } from './bad-edit.ts'
 import { ordererCertificate } from './local-orderers.ts'
 

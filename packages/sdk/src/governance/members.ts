@@ -3,20 +3,19 @@ import type { IdentityProvider } from '@heddle/api'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { type Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/api/model'
 import { addRaftConsenter } from '@heddle/consensus-kit'
-import type { ListedNode } from '@heddle/core/internal/channel/config/channel-config'
-import { type ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import type { ChannelConfig, ListedNode } from '@heddle/core/internal/channel/config/channel-config'
 import { endpointsOf } from '@heddle/core/internal/channel/config/listed-nodes'
-import { groupNameOf } from '@heddle/core/internal/channel/config/msp-ids'
+import type { NetworkConfig, OrdererOrganizationConfig } from '@heddle/core/internal/config/definition'
+import { mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
+import { readChannelConfig } from '../admin/read-channel-config.ts'
 import {
   addOrdererOrganization,
   addOrganization,
   readConsenterMapping,
   renewAuthorities,
   setNodes,
-} from '@heddle/core/internal/channel/update/edit-config'
-import { type NetworkConfig, type OrdererOrganizationConfig } from '@heddle/core/internal/config/definition'
-import { mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
-import { readChannelConfig } from '../admin/read-channel-config.ts'
+} from '../channel-config/edit-config.ts'
+import { groupNameOf } from '../channel-config/msp-ids.ts'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
 import { channelAddresses, listedNodes } from '../network/channels/channel-definition.ts'
 import { nodeListEdit } from '../network/consortium/node-list-edit.ts'

@@ -1,8 +1,8 @@
 import { ConfigUpdate } from '@heddle/api/model'
 import { pluginCapabilities } from '@heddle/core/internal/channel/config/capabilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-import { fewestSignatures } from '@heddle/core/internal/channel/policy/fewest-signatures'
 import { isForced } from '@heddle/core/internal/channel/update/force'
+import { fewestSignatures } from '../channel-config/fewest-signatures.ts'
 
 const ENDORSEMENT_POLICIES = {
   '/Channel/Application/Endorsement': 'transactions of chaincodes without a policy of their own',

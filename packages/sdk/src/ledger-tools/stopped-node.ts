@@ -16,7 +16,7 @@ import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-po
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { createLogger } from '../compose/network.ts'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
-import { BackupError } from '../features/upkeep/backup/errors.ts'
+import { BackupError } from './backup-error.ts'
 
 /** A peer or an orderer of a configuration. */
 export interface NodeInConfig {

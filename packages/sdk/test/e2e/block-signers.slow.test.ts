@@ -3,11 +3,11 @@ import { FabricMSPConfig, MSPConfig, MSPPrincipalClassification, SerializedIdent
 import { blockSignatures } from '@heddle/core/internal/channel/block/block-acceptance'
 import { acceptsBlocksOf } from '@heddle/core/internal/channel/block/block-signers'
 import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
-import { checkEditedConfig } from '@heddle/core/internal/channel/update/check-lock-out'
 import { type ChannelConfig, createNetwork, type Network, openIdentity } from '@heddle/sdk'
 import { configEdits } from '@heddle/sdk/admin'
 import { blockSignerProblems, readChannelConfig, withOrderersAsBlockSigners } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
+import { checkEditedConfig } from '../../src/channel-config/check-lock-out.ts'
 
 const { provider } = await openIdentity({})
 

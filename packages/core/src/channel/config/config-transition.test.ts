@@ -1,10 +1,10 @@
 import { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
 import type { Config } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { setBatchSize, setConsensusType, setMaintenance, setPolicy } from '../../../../sdk/src/channel-config/edit-config.ts'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { computeConfigUpdate } from '../update/compute-update.ts'
-import { setBatchSize, setConsensusType, setMaintenance, setPolicy } from '../update/edit-config.ts'
 import { checkConsensusMigration } from './config-transition.ts'
 import { channelConfigFrom } from './load-config.ts'
 

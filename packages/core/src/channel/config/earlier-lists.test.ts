@@ -2,12 +2,6 @@ import { EnvelopeView } from '@heddle/api/ledger'
 import { Config } from '@heddle/api/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { editAnchorPeers, editEndpoints } from '../../../test/support/channel/fabric-tools.fixture.ts'
-import { admin1, admin2, ordererAdmin, plainDefinition, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
-import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { nextBlock, ordererMetadata, sealBlock, tipOf } from '../../order/block-assembly.ts'
-import { genesisBlock } from '../genesis/genesis-block.ts'
-import { applyConfigUpdate } from '../update/config-transaction.ts'
 import {
   addOrganization,
   editConfig,
@@ -15,7 +9,13 @@ import {
   setAnchorPeers,
   setBatchTimeout,
   setNodes,
-} from '../update/edit-config.ts'
+} from '../../../../sdk/src/channel-config/edit-config.ts'
+import { editAnchorPeers, editEndpoints } from '../../../test/support/channel/fabric-tools.fixture.ts'
+import { admin1, admin2, ordererAdmin, plainDefinition, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
+import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
+import { nextBlock, ordererMetadata, sealBlock, tipOf } from '../../order/block-assembly.ts'
+import { genesisBlock } from '../genesis/genesis-block.ts'
+import { applyConfigUpdate } from '../update/config-transaction.ts'
 import { configEnvelope } from '../update/sign-update.ts'
 import type { ListedNode } from './channel-config.ts'
 import { traceLists, withListsFromChain } from './earlier-lists.ts'

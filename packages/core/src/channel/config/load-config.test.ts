@@ -12,11 +12,11 @@ import {
   OrdererAddresses,
 } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { editConfig, setAcls, setCapabilities } from '../../../../sdk/src/channel-config/edit-config.ts'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { genesisBlock, genesisConfig } from '../genesis/genesis-block.ts'
 import { addValue, newGroup } from '../genesis/group-builder.ts'
-import { editConfig, setAcls, setCapabilities } from '../update/edit-config.ts'
 import { policyForResource } from './acls.ts'
 import { channelConfigFrom, channelConfigFromBlock } from './load-config.ts'
 

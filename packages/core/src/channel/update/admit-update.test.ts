@@ -3,6 +3,15 @@ import { groupAt } from '@heddle/api/internal/channel/edit-tree'
 import { EnvelopeView } from '@heddle/api/ledger'
 import type { Config, ConfigGroup } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { checkLockOut, estimateUpdateBytes } from '../../../../sdk/src/channel-config/check-lock-out.ts'
+import {
+  editConfig,
+  removeOrganization,
+  revokeCertificates,
+  setAnchorPeers,
+  setBatchSize,
+  setPolicy,
+} from '../../../../sdk/src/channel-config/edit-config.ts'
 import {
   admin1,
   admin2,
@@ -20,10 +29,8 @@ import { channelConfigFrom } from '../config/load-config.ts'
 import type { GenesisDefinition } from '../genesis/definition.ts'
 import { anyOf, outOf, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
 import { admitConfigUpdate } from './admit-update.ts'
-import { checkLockOut, estimateUpdateBytes } from './check-lock-out.ts'
 import { computeConfigUpdate } from './compute-update.ts'
 import { applyConfigUpdate } from './config-transaction.ts'
-import { editConfig, removeOrganization, revokeCertificates, setAnchorPeers, setBatchSize, setPolicy } from './edit-config.ts'
 import { withPrecondition } from './precondition.ts'
 import { configEnvelope } from './sign-update.ts'
 

@@ -16,6 +16,14 @@ import {
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
+  addOrganization,
+  editConfig,
+  removeOrganization,
+  setAnchorPeers,
+  setBatchSize,
+  setPolicy,
+} from '../../../../sdk/src/channel-config/edit-config.ts'
+import {
   admin1,
   admin2,
   ordererAdmin,
@@ -28,7 +36,6 @@ import { plainMsp, plainProvider, plainSigner } from '../../../test/support/chan
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { computeConfigUpdate } from './compute-update.ts'
 import { applyConfigUpdate, validateConfigTransaction } from './config-transaction.ts'
-import { addOrganization, editConfig, removeOrganization, setAnchorPeers, setBatchSize, setPolicy } from './edit-config.ts'
 import { configEnvelope } from './sign-update.ts'
 
 const current = plainChannel()

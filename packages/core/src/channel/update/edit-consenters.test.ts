@@ -3,14 +3,14 @@ import { change, editConfig, groupAt } from '@heddle/api/internal/channel/edit-t
 import type { Config } from '@heddle/api/model'
 import { Orderers } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
+import { checkLockOut, checkOrdererRemovable } from '../../../../sdk/src/channel-config/check-lock-out.ts'
+import { revokeCertificates, setCapabilities, setConsensusType } from '../../../../sdk/src/channel-config/edit-config.ts'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { bftDefinition, bftNode } from '../../../test/support/order/bft.fixture.ts'
 import { acceptsBlocksOf } from '../block/block-signers.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { checkConsenters } from './check-consenters.ts'
-import { checkLockOut, checkOrdererRemovable } from './check-lock-out.ts'
-import { revokeCertificates, setCapabilities, setConsensusType } from './edit-config.ts'
 import {
   addConsenter,
   readConsenterMapping,

@@ -8,6 +8,13 @@ import { DEFAULT_NODE_OUS, mspConfig } from '@heddle/identity-x509/internal/ca/m
 import { beforeAll, describe, expect, it } from 'vitest'
 import { authority, member, times } from '../../../../identity-x509/test/support/identity/hand-made.fixture.ts'
 import { seededAuthority } from '../../../../identity-x509/test/support/pki/ca/seeded-authority.fixture.ts'
+import {
+  addOrganization,
+  renewAuthorities,
+  revokeCertificates,
+  setBatchSize,
+  setNodes,
+} from '../../../../sdk/src/channel-config/edit-config.ts'
 import { updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { realProvider } from '../../../test/support/channel/real-ledger.fixture.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
@@ -15,7 +22,6 @@ import { channelConfigFrom, channelConfigFromBlock } from '../config/load-config
 import { genesisBlock } from '../genesis/genesis-block.ts'
 import { admitConfigUpdate } from './admit-update.ts'
 import { applyConfigUpdate, validateConfigTransaction } from './config-transaction.ts'
-import { addOrganization, renewAuthorities, revokeCertificates, setBatchSize, setNodes } from './edit-config.ts'
 import { configEnvelope } from './sign-update.ts'
 
 const provider = realProvider()

@@ -3,9 +3,9 @@ import { Retrier } from '@heddle/api/internal/concurrency/retrier'
 import { StateError } from '@heddle/api/state-db'
 import { seededRandom, silentLogger } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
+import { withDefaults } from '../../../../sdk/src/compose/plugins/loader/plugin-options.ts'
 import { TOKEN_RULES } from '../tokens.ts'
 import { guardPort } from './plugin-faults.ts'
-import { withDefaults } from './plugin-options.ts'
 
 /** Guards a port on a clock whose backoffs take no time and whose deadlines never expire. */
 function guard<T>(name: keyof typeof TOKEN_RULES, port: T): T {

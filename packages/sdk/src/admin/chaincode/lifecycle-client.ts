@@ -19,9 +19,9 @@ import {
   QueryInstalledChaincodesResult,
   sha256Hex,
 } from '@heddle/api/model'
-import { collectionPackage } from '@heddle/core/internal/config/collections'
 import { codeFiles, parseChaincodePackage } from '@heddle/core/internal/lifecycle/packages/chaincode-package'
 import { configuredPackageId } from '@heddle/core/internal/lifecycle/packages/configured-package'
+import { collectionPackage } from '../../config/collections.ts'
 import type { ChannelConnection, LifecycleCalls } from '../connection.ts'
 import { LOST_RESPONSE_TIMEOUT_MS } from '../limits.ts'
 import { poll } from '../poll.ts'

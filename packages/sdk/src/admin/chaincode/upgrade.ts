@@ -4,12 +4,12 @@ import type { StaticCollectionConfig } from '@heddle/api/model'
 import { ApplicationPolicy, decoded } from '@heddle/api/model'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { parseApplicationPolicy } from '@heddle/core/internal/channel/policy/application-policy'
-import { implies } from '@heddle/core/internal/channel/policy/implication'
 import type { PolicyShape } from '@heddle/core/internal/channel/policy/policy'
 import { policyText } from '@heddle/core/internal/channel/policy/policy-text'
 import type { CollectionDefinition } from '@heddle/core/internal/config/collection-definition'
-import { collectionConfigs } from '@heddle/core/internal/config/collections'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
+import { implies } from '../../channel-config/implication.ts'
+import { collectionConfigs } from '../../config/collections.ts'
 
 /** The settings of a chaincode that are on the ledger. */
 export interface LedgerSettings {

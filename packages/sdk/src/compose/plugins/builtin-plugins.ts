@@ -2,13 +2,13 @@ import type { PluginKind } from '@heddle/api'
 import type { PluginReference } from '@heddle/api/utilities'
 import type { ProcessRuntimeOptions } from '@heddle/chaincode-node/process'
 import type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
-import { type PluginCatalog, resolveFirst } from '@heddle/core/internal/compose/plugins/find-plugin'
-import { loadFromCatalog } from '@heddle/core/internal/compose/plugins/load-plugin'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import type { DeliverOptions } from '@heddle/core/internal/deliver/peer/deliver-dissemination'
 import type { X509IdentityOptions } from '@heddle/identity-x509'
 import type { BlockFilesOptions } from '@heddle/storage/files'
 import type { LevelStateOptions } from '@heddle/storage/level'
+import { type PluginCatalog, resolveFirst } from './loader/find-plugin.ts'
+import { loadFromCatalog } from './loader/load-plugin.ts'
 
 /** The plugins that ship with the SDK, by configuration name. Each is imported on first use, so one that is replaced is never loaded. */
 const BUILTIN_PLUGINS: PluginCatalog['builtins'] = {

@@ -1,9 +1,9 @@
 import { groupAt } from '@heddle/api/internal/channel/edit-tree'
 import { Config, type ConfigGroup } from '@heddle/api/model'
-import { editConfig, setConsensusType, setEndpoints } from '@heddle/core/internal/channel/update/edit-config'
 import { MAX_NEW_ELEMENTS, MAX_ORGANIZATION_BYTES } from '@heddle/core/internal/channel/update/limits'
 import { expect, it } from 'vitest'
 import { plainChannel } from '../../../../core/test/support/channel/plain-channel.fixture.ts'
+import { editConfig, setConsensusType, setEndpoints } from '../../channel-config/edit-config.ts'
 import { decodeProposedConfig } from './proposed-config.ts'
 
 const current = plainChannel()

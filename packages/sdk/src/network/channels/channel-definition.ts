@@ -8,7 +8,6 @@ import {
   type GenesisDefinition,
 } from '@heddle/core/internal/channel/genesis/definition'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
-import { effectiveOptions } from '@heddle/core/internal/compose/plugins/plugin-options'
 import type {
   Address,
   BatchDefinition,
@@ -17,6 +16,7 @@ import type {
   PluginReference,
 } from '@heddle/core/internal/config/definition'
 import { mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
+import { effectiveOptions } from '../../compose/plugins/loader/plugin-options.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { addressOf, peerAddress } from '../../config/node-address.ts'
 import type { OrganizationIdentities } from '../../pki/identities.ts'

@@ -8,9 +8,9 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/ledger'
 import type { ConfigGroup, FabricMSPConfig } from '@heddle/api/model'
 import type { ChannelConfig, ListedNode } from '@heddle/core/internal/channel/config/channel-config'
-import { policyToString } from '@heddle/core/internal/channel/config/compare-config'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import { standaloneMemberships } from '@heddle/identity-x509/internal/msp/standalone-memberships'
+import { policyToString } from '../../channel-config/compare-config.ts'
 import type { BundleNode } from '../../pki/bundle.ts'
 
 /** A certificate, as people compare it. */

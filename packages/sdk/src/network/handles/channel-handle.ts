@@ -5,17 +5,7 @@ import { utf8Bytes } from '@heddle/api/ledger'
 import { Config, ConfigUpdate } from '@heddle/api/model'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { BatchLimits, PolicyDefinition } from '@heddle/core/internal/channel/genesis/definition'
-import { checkEditedConfig, checkOrdererRemovable } from '@heddle/core/internal/channel/update/check-lock-out'
 import { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
-import {
-  addCapability,
-  addOrganization,
-  revokeCertificates,
-  setAcls,
-  setBatchSize,
-  setBatchTimeout,
-  setPolicy,
-} from '@heddle/core/internal/channel/update/edit-config'
 import { forced } from '@heddle/core/internal/channel/update/force'
 import type { ChaincodeDefinition, OrganizationDefinition } from '@heddle/core/internal/config/definition'
 import { configuredPackageId } from '@heddle/core/internal/lifecycle/packages/configured-package'
@@ -27,6 +17,16 @@ import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
 import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
 import { checkOptions } from '../../admin/check-options.ts'
 import { signUpdate, submitUpdate, updateEnvelope } from '../../admin/config-update.ts'
+import { checkEditedConfig, checkOrdererRemovable } from '../../channel-config/check-lock-out.ts'
+import {
+  addCapability,
+  addOrganization,
+  revokeCertificates,
+  setAcls,
+  setBatchSize,
+  setBatchTimeout,
+  setPolicy,
+} from '../../channel-config/edit-config.ts'
 import { resolveOrganization } from '../../config/resolve-config.ts'
 import type { MigrateOptions, MigrationResult } from '../../features/migration/steps/types.ts'
 import type { ReplayResult } from '../../inspect/replay/replay-transaction.ts'

@@ -15,7 +15,6 @@ import { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata
 import { channelConfigFromBlock, readConfigBlock } from '@heddle/core/internal/channel/config/load-config'
 import { genesisBlockOf } from '@heddle/core/internal/channel/genesis/genesis-block'
 import { applyConfigUpdate } from '@heddle/core/internal/channel/update/config-transaction'
-import { setBatchTimeout, setCapabilities } from '@heddle/core/internal/channel/update/edit-config'
 import { configEnvelope } from '@heddle/core/internal/channel/update/sign-update'
 import { ordererMetadata, sealBlock, signedBytes } from '@heddle/core/internal/order/block-assembly'
 import { describe, expect, it, vi } from 'vitest'
@@ -32,6 +31,7 @@ import {
   textsOf,
   Wire,
 } from '../../../../core/test/support/order/ordering.fixture.ts'
+import { setBatchTimeout, setCapabilities } from '../../channel-config/edit-config.ts'
 import { Onboarding } from './onboarding.ts'
 
 const CHANNEL = 'trade'

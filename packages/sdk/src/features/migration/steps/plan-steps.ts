@@ -8,6 +8,7 @@ import { withEarlierLists } from '@heddle/core/internal/channel/config/listed-no
 import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
 import type { ConsensusDefinition } from '@heddle/core/internal/channel/genesis/definition'
 import { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
+import { withPrecondition } from '@heddle/core/internal/channel/update/precondition'
 import {
   addOrdererOrganization,
   removeOrganization,
@@ -16,8 +17,7 @@ import {
   setEndpoints,
   setMaintenance,
   setNodes,
-} from '@heddle/core/internal/channel/update/edit-config'
-import { withPrecondition } from '@heddle/core/internal/channel/update/precondition'
+} from '../../../channel-config/edit-config.ts'
 import type { MigrationStep } from './types.ts'
 
 /** Where a migration should leave a channel. */

@@ -9,8 +9,8 @@ import type { Readable, Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { extract, pack } from 'tar-stream'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 import { type BackupFile, type BackupInfo, FORMAT, isBackupPath, MANIFEST } from './contents.ts'
-import { BackupError } from './errors.ts'
 
 const VERSION = 1
 const CHECKSUMS = 'SHA256SUMS'

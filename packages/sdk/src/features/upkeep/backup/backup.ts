@@ -6,10 +6,10 @@ import process from 'node:process'
 import type { Readable, Writable } from 'node:stream'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { checkOptions } from '../../../admin/check-options.ts'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 import { type OpenArchive, openArchive, writeArchive } from './archive.ts'
 import { captureNode } from './capture-node.ts'
 import type { BackupInfo } from './contents.ts'
-import { BackupError } from './errors.ts'
 import { type RestoreReport, restoreFiles } from './restore-node.ts'
 
 /** The options of `backUpNode`. */

@@ -17,15 +17,15 @@ import { BLOCK_FILE_FORMAT } from '@heddle/storage/internal/block-store/frame'
 import { segmentPath, segmentsEnd } from '@heddle/storage/internal/block-store/segment'
 import { readingFileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { PRIVATE_FILE_FORMAT } from '@heddle/storage/internal/private-data/private-file-store'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
+import { pluginFolders } from '../../../ledger-tools/node-plugins.ts'
 import { locateNode } from '../../../ledger-tools/stopped-node.ts'
 import { findGenesis } from '../../../pki/stored-genesis.ts'
 import { numbersIn } from '../../snapshots/base.ts'
 import { scrubRecordFile } from '../scrub/scrub-record.ts'
 import { checkLedgerFiles, checkPackage, checkPrivateData } from './check-whole.ts'
 import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath } from './contents.ts'
-import { BackupError } from './errors.ts'
 import { type IntactPart, LiveFile } from './live-file.ts'
-import { pluginFolders } from './node-plugins.ts'
 
 /** The entries of a node's folder that core writes: a backup contains them, or a restored node does without. */
 const KNOWN_ENTRY =

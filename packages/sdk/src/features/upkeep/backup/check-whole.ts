@@ -7,9 +7,9 @@ import { ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-f
 import { type Disk, messageOf } from '@heddle/api/utilities'
 import { readTrustRecord } from '@heddle/core/internal/private-data/distribution/trusted-msps'
 import { FileRegister } from '@heddle/storage/internal/private-data/file-register'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 import { retainedSnapshot } from '../../snapshots/base.ts'
 import { ScrubRecord } from '../scrub/scrub-record.ts'
-import { BackupError } from './errors.ts'
 import { failedRead } from './live-file.ts'
 
 /** @throws BackupError BACKUP_SOURCE_DAMAGED if a peer has lost private data, and has not yet got it back or recorded it as missing */

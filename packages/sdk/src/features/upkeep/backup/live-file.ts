@@ -6,7 +6,7 @@ import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { classifyTail, readFrame, SEGMENT_HEADER_BYTES, type SegmentFormat, scanFrames } from '@heddle/api/utilities'
 import { blockFrames } from '@heddle/storage/internal/block-store/frame'
 import { type ReadableFile, unpacked } from '@heddle/storage/internal/block-store/packed-file'
-import { BackupError } from './errors.ts'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 
 const CHUNK_BYTES = 1 << 20
 

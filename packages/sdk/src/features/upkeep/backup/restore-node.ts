@@ -18,11 +18,11 @@ import { isPackedFormat } from '@heddle/storage/internal/block-store/segment'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { ignoreDataFolder } from '@heddle/storage/internal/disk/git-ignore'
 import { PRIVATE_FILE_FORMAT } from '@heddle/storage/internal/private-data/private-file-store'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 import { locateNode, stateDbOf } from '../../../ledger-tools/stopped-node.ts'
 import { findGenesis } from '../../../pki/stored-genesis.ts'
 import { writeRecovery } from '../../recovery/recovery-file.ts'
 import { type BackupFile, type BackupInfo, isBackupPath } from './contents.ts'
-import { BackupError } from './errors.ts'
 
 /** The result of `restoreNode`. */
 export interface RestoreReport {

@@ -1,8 +1,8 @@
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 import { locateNode } from '../../../ledger-tools/stopped-node.ts'
 import { isFatal, readDeaths, writeDeaths } from '../deaths/death-record.ts'
-import { BackupError } from './errors.ts'
 
 /**
  * Lets a peer try again, from its next start, the block at which it halted a channel with PEER_BLOCK_FATAL. The peer may be running.

@@ -1,6 +1,6 @@
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { BackupError } from '../../../ledger-tools/backup-error.ts'
 import { locateNode, openStoppedNode } from '../../../ledger-tools/stopped-node.ts'
-import { BackupError } from '../backup/errors.ts'
 import { ScrubRecord } from '../scrub/scrub-record.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { ACLs } from '@heddle/api/model'
-import type { ChannelConfig } from '../config/channel-config.ts'
-import { aclResourceProblem, policyNameProblem } from '../config/setting-problems.ts'
+import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import { aclResourceProblem, policyNameProblem } from './setting-problems.ts'
 
 /**
  * Rejects an update that introduces a setting which network.yaml would refuse. What the update does not change is not checked, because a

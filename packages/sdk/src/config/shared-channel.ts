@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/ledger'
+import type { Block } from '@heddle/api/ledger'
 import { isFoundedByFabric } from '@heddle/core/internal/channel/config/listed-nodes'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { DEFAULT_FABRIC_CHANNEL, type FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'

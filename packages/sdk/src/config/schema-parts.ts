@@ -1,7 +1,7 @@
 // The schema type, and the parts that the sections of the network schema share.
 
 import type { Schema } from '@heddle/api/internal/config/check-shape'
-import { DEFAULTS } from './defaults.ts'
+import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 
 type DefaultPath = keyof typeof DEFAULTS
 

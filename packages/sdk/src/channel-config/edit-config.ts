@@ -26,19 +26,28 @@ import {
   type FabricOUIdentifier,
   MSPConfig,
 } from '@heddle/api/model'
-import {} from '../config/acls.ts'
-import type { ListedNode } from '../config/channel-config.ts'
-import { anchorPeersOf, endpointsOf, listFields, mergeAddresses, readListedNodes } from '../config/listed-nodes.ts'
-import { aclResourceProblem } from '../config/setting-problems.ts'
-import { trustAnchorOf } from '../config/trust-anchor.ts'
+import type { ListedNode } from '@heddle/core/internal/channel/config/channel-config'
+import {
+  anchorPeersOf,
+  endpointsOf,
+  listFields,
+  mergeAddresses,
+  readListedNodes,
+} from '@heddle/core/internal/channel/config/listed-nodes'
 import type {
   ApplicationOrganizationDefinition,
   BatchLimits,
   OrdererOrganizationDefinition,
   PolicyDefinition,
-} from '../genesis/definition.ts'
-import { addGroup, policyMessage } from '../genesis/group-builder.ts'
-import { applicationOrganizationGroup, ordererOrganizationGroup, orderersOf } from '../genesis/organization-group.ts'
+} from '@heddle/core/internal/channel/genesis/definition'
+import { addGroup, policyMessage } from '@heddle/core/internal/channel/genesis/group-builder'
+import {
+  applicationOrganizationGroup,
+  ordererOrganizationGroup,
+  orderersOf,
+} from '@heddle/core/internal/channel/genesis/organization-group'
+import { aclResourceProblem } from './setting-problems.ts'
+import { trustAnchorOf } from './trust-anchor.ts'
 
 // Each function returns a changed copy of a configuration, for `computeConfigUpdate`. The result is validated only when
 // the update is applied.
@@ -51,7 +60,7 @@ export {
   removeConsenter,
   setConsenterIdentity,
   setConsenterMapping,
-} from './edit-consenters.ts'
+} from '@heddle/core/internal/channel/update/edit-consenters'
 /** @public Users reach these through `configEdits`. */
 export { addBlockSigners, editConfig, removeBlockSigner }
 

@@ -1,5 +1,5 @@
 import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
-import { type ChannelConfig } from './channel-config.ts'
+import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 
 /** Returns the TLS root and intermediate certificates of a channel's member, in PEM. */
 export function tlsAuthoritiesOf({ config, organizations }: ChannelConfig, mspId: string): string[] {

@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { PluginKind } from '@heddle/api'
 import { nearest } from '@heddle/api/internal/config/nearest'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
-import { SUGGESTED_PLUGINS } from '../../config/defaults.ts'
+import { SUGGESTED_PLUGINS } from '@heddle/core/internal/config/defaults'
 
 /** The plugins that come with the program which assembles the nodes. */
 export interface PluginCatalog {
@@ -100,7 +100,10 @@ export async function resolveFirst(
       }
     }
     // Unlike in a URL, `#` and `%` are literal in a path: a folder may be named `c#`.
-    const path = isPath && parent.startsWith('file:') ? resolvePath(fileURLToPath(new URL('.', parent)), specifier) : undefined
+    const path =
+      isPath && parent.startsWith('file:')
+        ? resolvePath(fileURLToPath(new URL('../../../../../core/src/compose/plugins', parent)), specifier)
+        : undefined
     const file = path === undefined ? undefined : await moduleAt(path)
     if (file !== undefined) return pathToFileURL(file).href
   }

@@ -1,7 +1,7 @@
+import type { PolicyShape } from '@heddle/core/internal/channel/policy/policy'
+import { parseSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
 import { expect, it } from 'vitest'
 import { implies } from './implication.ts'
-import type { PolicyShape } from './policy.ts'
-import { parseSignaturePolicy } from './policy-text.ts'
 
 const shape = (text: string): PolicyShape => ({ kind: 'signature', envelope: parseSignaturePolicy(text) })
 

@@ -2,9 +2,9 @@ import { generateKeyPairSync } from 'node:crypto'
 import { consenterKey } from '@heddle/api/internal/channel/consenters'
 import { pemBlock } from '@heddle/api/internal/model/pem'
 import { SerializedIdentity } from '@heddle/api/model'
+import { keyFingerprint, privateKeyFingerprint } from '@heddle/core/internal/channel/config/raft-consenters'
 import { expect, it } from 'vitest'
-import { rootAuthority } from '../../../../identity-x509/test/support/identity/msp.fixture.ts'
-import { keyFingerprint, privateKeyFingerprint } from './raft-consenters.ts'
+import { rootAuthority } from '../../../identity-x509/test/support/identity/msp.fixture.ts'
 import { trustAnchorOf } from './trust-anchor.ts'
 
 const [decoy, real] = [rootAuthority('decoy').certificate, rootAuthority('real').certificate]

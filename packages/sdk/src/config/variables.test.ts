@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the references under test
 
 import { expect, it } from 'vitest'
-import { NETWORK_SCHEMA } from '../../../sdk/src/config/schema.ts'
+import { NETWORK_SCHEMA } from './schema.ts'
 import { expandVariables } from './variables.ts'
 
 const VARIABLES = { HOST: 'a.example', EMPTY: '', PORT: '0443', YES: 'true', ODD: '$& ${HOST} #: [' }

@@ -4,10 +4,10 @@ import { checkShape, type Problem, pathText } from '@heddle/api/internal/config/
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import type { ApplicationPolicy, CollectionConfigPackage, SignaturePolicy, StaticCollectionConfig } from '@heddle/api/model'
 import { decodeText, messageOf } from '@heddle/api/utilities'
-import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
+import { parseSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
+import type { CollectionDefinition } from '@heddle/core/internal/config/collection-definition'
+import { asGoStruct } from '@heddle/core/internal/config/go-json'
 import { COLLECTIONS_SCHEMA } from './chaincode-schema.ts'
-import type { CollectionDefinition } from './collection-definition.ts'
-import { asGoStruct } from './go-json.ts'
 
 /** Fabric's default. */
 const MAX_PEER_COUNT = 1

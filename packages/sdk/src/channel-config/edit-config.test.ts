@@ -1,10 +1,10 @@
 import { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
 import { Config } from '@heddle/api/model'
+import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
 import { describe, expect, it } from 'vitest'
-import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
-import { plainIdentity, plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import type { ChannelConfig } from '../config/channel-config.ts'
-import { channelConfigFrom } from '../config/load-config.ts'
+import { plainChannel } from '../../../core/test/support/channel/plain-channel.fixture.ts'
+import { plainIdentity, plainMsp, plainProvider, plainSigner } from '../../../core/test/support/channel/plain-identity.fixture.ts'
 import {
   addOrdererOrganization,
   addOrganization,

@@ -1,10 +1,10 @@
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { loadPlugin } from '../../../compose/plugins/builtin-plugins.ts'
-import { loadPlugins } from '../../../compose/plugins/load-plugins.ts'
-import { OrderingSetups } from '../../../compose/plugins/ordering-setups.ts'
-import type { NodeInConfig } from '../../../ledger-tools/stopped-node.ts'
+import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
+import { loadPlugins } from '../compose/plugins/load-plugins.ts'
+import { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
+import type { NodeInConfig } from './stopped-node.ts'
 
 /**
  * Returns the ordering plugins that the channels of a data folder may use, by consensus type. One that cannot be loaded here is left out,

@@ -1,5 +1,5 @@
 import type { SignaturePolicy } from '@heddle/api/model'
-import type { PolicyShape } from './policy.ts'
+import type { PolicyShape } from '@heddle/core/internal/channel/policy/policy'
 
 /** Returns how many signatures a policy needs at least, if no signer counts twice; Infinity if it cannot be satisfied. */
 export function fewestSignatures(shape: PolicyShape): number {

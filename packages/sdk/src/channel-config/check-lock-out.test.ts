@@ -1,9 +1,9 @@
 import type { Config, ConfigGroup } from '@heddle/api/model'
 import { Capabilities } from '@heddle/api/model'
+import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
 import { expect, it } from 'vitest'
-import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
-import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { channelConfigFrom } from '../config/load-config.ts'
+import { plainChannel } from '../../../core/test/support/channel/plain-channel.fixture.ts'
+import { plainMsp, plainProvider, plainSigner } from '../../../core/test/support/channel/plain-identity.fixture.ts'
 import { checkLockOut, checkOrdererRemovable } from './check-lock-out.ts'
 import { addOrdererOrganization, removeOrganization } from './edit-config.ts'
 

@@ -1,8 +1,8 @@
 import { mspIdOf } from '@heddle/api/internal/channel/roles'
 import type { SignaturePolicy } from '@heddle/api/model'
 import { type MSPPrincipal, MSPRoleType } from '@heddle/api/model'
-import type { PolicyShape } from './policy.ts'
-import { roleOf } from './satisfiability.ts'
+import type { PolicyShape } from '@heddle/core/internal/channel/policy/policy'
+import { roleOf } from '@heddle/core/internal/channel/policy/satisfiability'
 
 /** Every subset of a policy's principals is tried, so a policy with more is not analyzed. */
 const MAX_PRINCIPALS = 12

@@ -1,11 +1,11 @@
 import { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
+import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
+import type { GenesisDefinition } from '@heddle/core/internal/channel/genesis/definition'
 import { describe, expect, it } from 'vitest'
-import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
-import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import type { GenesisDefinition } from '../genesis/definition.ts'
-import { revokeCertificates, setAnchorPeers } from '../update/edit-config.ts'
+import { plainChannel, plainDefinition } from '../../../core/test/support/channel/plain-channel.fixture.ts'
+import { plainMsp, plainProvider } from '../../../core/test/support/channel/plain-identity.fixture.ts'
 import { compareConfig } from './compare-config.ts'
-import { channelConfigFrom } from './load-config.ts'
+import { revokeCertificates, setAnchorPeers } from './edit-config.ts'
 
 const ledger = plainChannel()
 const differences = (changes: Partial<GenesisDefinition>) => compareConfig(plainDefinition(changes), ledger)

@@ -4,7 +4,7 @@ import { suggestion } from '@heddle/api/internal/config/nearest'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { OptionsSchema } from '@heddle/api/utilities'
 import type { Ajv, ErrorObject } from 'ajv'
-import { applicableSchemas, expandVariables, isPlainObject } from '../../config/variables.ts'
+import { applicableSchemas, expandVariables, isPlainObject } from '../../../config/variables.ts'
 
 type Options = Readonly<Record<string, unknown>>
 

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { CollectionDefinition } from '@heddle/core/internal/config/collection-definition'
 import { afterAll, expect, it } from 'vitest'
-import { resolveConfig } from '../../../sdk/src/config/resolve-config.ts'
-import type { CollectionDefinition } from './collection-definition.ts'
 import { collectionConfigs } from './collections.ts'
+import { resolveConfig } from './resolve-config.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'heddle-collections-'))
 afterAll(() => rmSync(folder, { recursive: true }))

@@ -2,8 +2,8 @@
 // refuse them; orderers and peers accept them. Each function returns the rest of a sentence about the setting, or undefined.
 
 import { distance, suggestion } from '@heddle/api/internal/config/nearest'
-import { APPLICATION_POLICIES } from '../genesis/default-policies.ts'
-import { aclResources, isLegacyAclResource } from './acls.ts'
+import { aclResources, isLegacyAclResource } from '@heddle/core/internal/channel/config/acls'
+import { APPLICATION_POLICIES } from '@heddle/core/internal/channel/genesis/default-policies'
 
 export function aclResourceProblem(resource: string): string | undefined {
   if (aclResources.includes(resource) || isLegacyAclResource(resource)) return undefined

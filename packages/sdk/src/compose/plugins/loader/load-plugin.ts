@@ -4,13 +4,13 @@ import { missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { Consenter } from '@heddle/api/ordering-service'
 import { pluginBrand } from '@heddle/api/utilities'
-import type { PluginReference } from '../../config/definition.ts'
+import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/network-plugins'
+import { attributeFaults, type HostedContext, RETRIER } from '@heddle/core/internal/compose/plugins/plugin-faults'
+import { PLUGIN_KINDS } from '@heddle/core/internal/compose/plugins/plugin-kinds'
+import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
+import type { PluginReference } from '@heddle/core/internal/config/definition'
 import { findPlugin, type PluginCatalog } from './find-plugin.ts'
-import type { LoadedPlugin } from './network-plugins.ts'
-import { attributeFaults, type HostedContext, RETRIER } from './plugin-faults.ts'
-import { PLUGIN_KINDS } from './plugin-kinds.ts'
 import { checkOptions, effectiveOptions } from './plugin-options.ts'
-import { pluginStep } from './plugin-step.ts'
 
 /**
  * Finds a plugin and checks its shape, kind, API version and options before any of its functions runs.
