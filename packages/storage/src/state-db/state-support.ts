@@ -3,7 +3,7 @@ import type { IndexDefinition } from '@heddle/api/state-db'
 import { remoteProvider } from './remote/remote-provider.ts'
 import { applyNamedIndex } from './rich-query/named-index.ts'
 import type { OrderedIndex } from './rich-query/ordered-index.ts'
-import { withSnapshots } from './views/with-views.ts'
+import { withSnapshots } from './snapshots/with-snapshots.ts'
 
 /** A peer passes the same definitions with each query, until the chaincode changes. */
 const ordered = new WeakMap<IndexDefinition, OrderedIndex>()

@@ -25,7 +25,7 @@ import { openJsonQuery } from '../rich-query/open-json-query.ts'
 import type { QuerySource } from '../rich-query/query-source.ts'
 import { levelStateError } from './level-error.ts'
 import { LevelIndexes } from './level-indexes.ts'
-import { SharedSnapshot, SharedSnapshots } from './shared-view.ts'
+import { SharedSnapshot, SharedSnapshots } from './shared-snapshot.ts'
 import { ValueCache } from './value-cache.ts'
 import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue, SAVE_POINT_KEY } from './value-codec.ts'
 

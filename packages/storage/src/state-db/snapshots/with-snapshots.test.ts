@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { MemoryStateDB } from '../memory/memory-state-db.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
 import { MAX_UNDO_BYTES } from './undo-log.ts'
-import { withSnapshots } from './with-views.ts'
+import { withSnapshots } from './with-snapshots.ts'
 
 const EXPIRED = { code: 'STATE_SNAPSHOT_EXPIRED', duty: 'retry' }
 
