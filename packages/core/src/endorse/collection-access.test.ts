@@ -29,8 +29,8 @@ it('distributes nothing for a transaction that fails', async () => {
 it('includes a private write that the chaincode did not await, on an asynchronous store too', async () => {
   const watched: TestPeerOptions['watched'] = (channel) => ({
     ...channel,
-    async snapshot() {
-      const snapshot = await channel.snapshot()
+    async view() {
+      const snapshot = await channel.view()
       return {
         height: snapshot.height,
         get: (namespace, key) => snapshot.get(namespace, key),

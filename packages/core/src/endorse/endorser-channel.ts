@@ -58,7 +58,7 @@ export interface EndorserChannel {
   /** The current configuration. */
   readonly config: EndorserChannelConfig
   /** Returns a consistent view of the state, which the endorser releases. */
-  snapshot(): Awaitable<StateSnapshot>
+  view(): Awaitable<StateSnapshot>
   /** Whether a transaction ID is in the ledger. */
   hasTransaction(txId: string): Awaitable<boolean>
   /** Returns the installed chaincode that implements a definition on this peer. */

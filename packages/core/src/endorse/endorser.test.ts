@@ -534,7 +534,7 @@ describe('a chaincode that calls another', () => {
     const other: EndorserChannel = {
       name: 'other',
       config: fakeConfig(['Org1MSP', 'Org2MSP']),
-      snapshot: () => elsewhere.state.snapshot(),
+      view: () => elsewhere.state.snapshot(),
       hasTransaction: () => false,
       chaincode: () => undefined,
       distribute: async () => {},
@@ -552,7 +552,7 @@ describe('a chaincode that calls another', () => {
     const expired = new StateError('STATE_SNAPSHOT_EXPIRED', 'expired')
     const failing: EndorserChannel = {
       ...other,
-      snapshot() {
+      view() {
         const snapshot = elsewhere.state.snapshot()
         return wrapPort<StateSnapshot>(snapshot, {
           get: (namespace, key) => (key === 'a' ? Promise.reject(expired) : snapshot.get(namespace, key)),
@@ -641,10 +641,10 @@ it('counts proposals by outcome, labeled only with chaincodes that responded', a
 it('reads a definition once, even if the organization approved a package that the peer does not know', async () => {
   const peer = await peerWith()
   let reads = 0
-  const { snapshot } = peer.channel
+  const { view } = peer.channel
   Object.assign(peer.channel, {
-    snapshot: async () => {
-      const taken = await snapshot()
+    view: async () => {
+      const taken = await view()
       const get: typeof taken.get = (namespace, key) => {
         reads++
         return taken.get(namespace, key)

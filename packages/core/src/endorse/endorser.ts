@@ -22,7 +22,7 @@ import { ProposalRunner } from './proposal-runner.ts'
 export const EndorserToken = coreToken<Endorser>('Endorser')
 
 /**
- * Endorses proposals: checks them, simulates their chaincode on a snapshot of the state, and signs the read-write set.
+ * Endorses proposals: checks them, simulates their chaincode on a view of the state, and signs the read-write set.
  *
  * The checks and their order are Fabric's (core/endorser/endorser.go): structure, creator, signature, duplicate,
  * access. The timestamp is checked after the signature. Chaincode runs only if all of them pass.
@@ -105,7 +105,7 @@ export class Endorser {
         this.metrics.responded(name, parsed.chaincode, answer.response!.status >= 400 ? 'refused' : 'evaluated', started)
         return answer
       }
-      // Signing can queue for a long time, so the simulation has already released its snapshot.
+      // Signing can queue for a long time, so the simulation has already released its view.
       answer.endorsement = await this.endorsements.sign(answer.payload, channel?.config)
       answer.version = 1
       this.metrics.responded(name, parsed.chaincode, 'endorsed', started)

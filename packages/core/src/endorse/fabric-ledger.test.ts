@@ -44,7 +44,7 @@ describe('simulating the proposals of a recorded Fabric ledger gives the bytes t
         name: 'ch1',
         config: open,
         // A simulation releases its snapshot, but these snapshots are reused.
-        snapshot: () => ({
+        view: () => ({
           height: at.height,
           get: (namespace, key) => at.get(namespace, key),
           getMany: (namespace, keys) => at.getMany(namespace, keys),

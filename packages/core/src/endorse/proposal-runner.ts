@@ -76,7 +76,7 @@ export class ProposalRunner {
         return found
       },
       simulator: async (channel, budget) =>
-        new TransactionSimulator(await channel.snapshot(), this.simulatorOptions(channel, budget)),
+        new TransactionSimulator(await channel.view(), this.simulatorOptions(channel, budget)),
       identify: (creator, channel) => checks.identify(creator, channel.config.membership),
     }
   }
@@ -124,7 +124,7 @@ export class ProposalRunner {
       const parties = answer.interest && outcome.parties?.interest(proposal.chaincode, creator.mspId)
       if (parties !== undefined) answer.interest = { chaincodes: [...answer.interest!.chaincodes, parties] }
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
-      // Distribution waits for other peers, and an open snapshot makes the store keep old values.
+      // Distribution waits for other peers, and an open view makes the store keep old values.
       simulator.release()
       turn?.release()
       await channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height)

@@ -56,7 +56,7 @@ export interface SimulatorOptions {
 const ENTRY_BYTES = 24
 
 /**
- * Runs one transaction against a snapshot of the state. Reads come from the snapshot and are recorded; writes are only
+ * Runs one transaction against a view of the state. Reads come from the view and are recorded; writes are only
  * collected. A transaction therefore never reads its own writes, and only its last write to a key counts.
  *
  * The chaincode may handle a ChaincodeError, and a store's error with the duty `fix-input`, such as that for a bad query. Any
@@ -64,7 +64,7 @@ const ENTRY_BYTES = 24
  * does if the peer lacks values of a collection that the chaincode scans.
  */
 export class TransactionSimulator {
-  private readonly snapshot: StateSnapshot
+  private readonly view: StateSnapshot
   readonly limits: SimulationLimits
   readonly budget: ReadBudget
   private readonly channel: SimulatorOptions['channel']
@@ -82,8 +82,8 @@ export class TransactionSimulator {
   private failed = false
   private released = false
 
-  constructor(snapshot: StateSnapshot, options: SimulatorOptions = {}) {
-    this.snapshot = snapshot
+  constructor(view: StateSnapshot, options: SimulatorOptions = {}) {
+    this.view = view
     this.limits = options.limits ?? defaultSimulationLimits
     this.budget = options.budget ?? new ReadBudget(this.limits)
     this.channel = options.channel
@@ -106,7 +106,7 @@ export class TransactionSimulator {
   getStates(namespace: string, keys: readonly string[]): Awaitable<(Uint8Array | undefined)[]> {
     for (const key of keys) this.checkReadKey(key)
     const fetch = (size: number, offset: number) =>
-      andThen(this.snapshot.getMany(namespace, keys.slice(offset, offset + size)), (found) =>
+      andThen(this.view.getMany(namespace, keys.slice(offset, offset + size)), (found) =>
         found.map((entry, i) => this.recordRead(namespace, keys[offset + i]!, entry)),
       )
     return this.guard(
@@ -163,7 +163,7 @@ export class TransactionSimulator {
     this.checkReadKey(start)
     this.checkReadKey(end)
     if (collection !== undefined)
-      return this.scanPrivate({ namespace, collection }, page, undefined, (values) => this.snapshot.range(values, start, end))
+      return this.scanPrivate({ namespace, collection }, page, undefined, (values) => this.view.range(values, start, end))
     const size = this.openPage(page)
     const from = page === undefined || page.bookmark === '' ? start : page.bookmark
     this.checkReadKey(from)
@@ -174,29 +174,25 @@ export class TransactionSimulator {
     const record = new RangeRecord(namespace, from, end)
     this.ranges.push(record)
     let count = 0
-    const scan = openScan(
-      this.snapshot.range(namespace, from, end),
-      { size, budget: this.budget, isRichQuery: false },
-      (result) => {
-        if (result !== undefined) this.countResult(++count, result.key.length)
-        record.observe(result)
-      },
-    )
+    const scan = openScan(this.view.range(namespace, from, end), { size, budget: this.budget, isRichQuery: false }, (result) => {
+      if (result !== undefined) this.countResult(++count, result.key.length)
+      record.observe(result)
+    })
     return this.track(scan)
   }
 
   /** Runs a rich query in the store's own language. Its results are recorded as reads, but there is no phantom protection. */
   query(namespace: string, query: string, page?: Page, collection?: string): Scan {
-    if (this.snapshot.query === undefined) {
+    if (this.view.query === undefined) {
       throw new ChaincodeError('CHAINCODE_QUERY_NOT_SUPPORTED', 'this state database has no rich queries')
     }
     this.budget.charge(query.length * QUERY_CHAR_BYTES)
     const queried = collection === undefined ? namespace : privateNamespace(namespace, collection)
     this.channel?.onQuery?.(queried, query)
     if (collection !== undefined)
-      return this.scanPrivate({ namespace, collection }, page, query, () => this.snapshot.query!(queried, query))
+      return this.scanPrivate({ namespace, collection }, page, query, () => this.view.query!(queried, query))
     const size = this.openPage(page)
-    const iterator = this.snapshot.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
+    const iterator = this.view.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
     let count = 0
     const scan = openScan(iterator, { size, budget: this.budget, isRichQuery: true }, (result) => {
       if (result === undefined) return
@@ -231,7 +227,7 @@ export class TransactionSimulator {
       if (hash === undefined) return undefined
       return andThen(this.peekPrivate(namespace, collection, key, hash), (value) => {
         if (value !== undefined) return value
-        return refuseValue(this.snapshot, { namespace, collection }, hash.version).catch((error: unknown) => {
+        return refuseValue(this.view, { namespace, collection }, hash.version).catch((error: unknown) => {
           if (!isUnavailable(error)) return this.fail(error)
           // The lifecycle does without approvals that the peer has lost.
           if (namespace !== LIFECYCLE_NAMESPACE) this.missed.add(error)
@@ -306,12 +302,12 @@ export class TransactionSimulator {
     return interestOf(this.set.uses(), isSystem, (namespace, key) => this.stored(namespace, key))
   }
 
-  /** Releases the snapshot and its iterators. It must always be called. */
+  /** Releases the view and its iterators. It must always be called. */
   release(): void {
     if (this.released) return
     this.released = true
     for (const scan of this.scans ?? []) scan.close()
-    releaseQuietly(() => this.snapshot.release())
+    releaseQuietly(() => this.view.release())
   }
 
   private recordRead(namespace: string, key: string, found: VersionedValue | undefined): VersionedValue | undefined {
@@ -320,10 +316,10 @@ export class TransactionSimulator {
     return found
   }
 
-  /** Reads from the snapshot. An error of the store fails the simulation. */
+  /** Reads from the view. An error of the store fails the simulation. */
   private stored(namespace: string, key: string): Awaitable<VersionedValue | undefined> {
     try {
-      const found = this.budget.one(() => this.snapshot.get(namespace, key))
+      const found = this.budget.one(() => this.view.get(namespace, key))
       return found instanceof Promise ? found.catch((error: unknown) => this.fail(error)) : found
     } catch (error) {
       return this.fail(error)
@@ -333,7 +329,7 @@ export class TransactionSimulator {
   private readHashed(namespace: string, collection: string, key: string): Awaitable<VersionedValue | undefined> {
     this.checkReadKey(key)
     return this.guard(
-      () => this.budget.one(() => this.snapshot.get(hashedNamespace(namespace, collection), hashedKey(key))),
+      () => this.budget.one(() => this.view.get(hashedNamespace(namespace, collection), hashedKey(key))),
       (found) => {
         this.charge(32)
         this.set.readHashed(namespace, collection, key, found?.version)
@@ -356,7 +352,7 @@ export class TransactionSimulator {
     let count = 0
     const options = { size: undefined, budget: this.budget, isRichQuery: query !== undefined }
     const stored = open(privateNamespace(name.namespace, name.collection))
-    const iterator = name.namespace === LIFECYCLE_NAMESPACE ? stored : completeScan(this.snapshot, name, stored)
+    const iterator = name.namespace === LIFECYCLE_NAMESPACE ? stored : completeScan(this.view, name, stored)
     const scan = openScan(iterator, options, (result) => result && this.countResult(++count, 0))
     return this.track(query === undefined ? scan : this.budget.richQueries.admit(scan, query.length))
   }

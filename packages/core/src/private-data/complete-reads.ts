@@ -47,7 +47,7 @@ export function completeScan(view: StateReader, name: CollectionName, iterator: 
 }
 
 /** Returns a view whose reads of private values throw PRIVATE_DATA_UNAVAILABLE where they would leave one out. */
-export function completeSnapshot(view: StateSnapshot): StateSnapshot {
+export function completeView(view: StateSnapshot): StateSnapshot {
   const checkAbsent = async (name: CollectionName, key: string): Promise<undefined> => {
     const hash = await view.get(hashedNamespace(name.namespace, name.collection), hashedKey(key))
     return hash && refuseValue(view, name, hash.version)
@@ -74,9 +74,9 @@ export function completeSnapshot(view: StateSnapshot): StateSnapshot {
   }
 }
 
-/** Like `completeSnapshot`, for the current state. Each read of private values has a snapshot, because a gap may close while it runs. */
+/** Like `completeView`, for the current state. Each read of private values has a snapshot, because a gap may close while it runs. */
 export function completeState(state: StateDB): StateReader {
-  const open = async (): Promise<StateSnapshot> => completeSnapshot(await state.snapshot())
+  const open = async (): Promise<StateSnapshot> => completeView(await state.snapshot())
   const read = <T>(namespace: string, from: (reader: StateReader) => Awaitable<T>): Awaitable<T> =>
     collectionIn(namespace) === undefined ? from(state) : readAndRelease(open, from)
   const scan = (namespace: string, from: (reader: StateReader) => StateQueryIterator): StateQueryIterator =>

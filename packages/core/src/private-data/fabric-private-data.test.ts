@@ -131,7 +131,7 @@ class TestPeer {
     const channel = {
       name: 'ch1',
       config: fakeConfig(['Org1MSP', 'Org2MSP']),
-      snapshot: () => this.ledger.snapshot(),
+      view: () => this.ledger.snapshot(),
       hasTransaction: () => false,
       chaincode: () => chaincode,
       distribute: async (_txId: string, written: readonly PrivateWriteSet[]) => void sets.push(...written),

@@ -35,7 +35,7 @@ import { peerHost } from './hosting/peer-host.ts'
 import { Topology } from './hosting/topology.ts'
 import { OrganizationRegistry } from './identities/organization-registry.ts'
 import { Generation } from './revert/generation.ts'
-import { Snapshots } from './revert/network-images.ts'
+import { NetworkImages } from './revert/network-images.ts'
 
 /** The components of a network in this process. Only the `Network` handle holds all of them; the others declare what they use. */
 export interface NetworkComponents {
@@ -60,7 +60,7 @@ export interface NetworkComponents {
   readonly connect: (channel: string) => NetworkConnection
   readonly chaincodes: NetworkChaincodes
   readonly launcher: NodeLauncher
-  readonly snapshots: Snapshots
+  readonly images: NetworkImages
 }
 
 /** What the caller of `openNetwork` has asked for, besides the configuration. */
@@ -90,7 +90,7 @@ const gateways = tokenOf('gateways')
 const connect = tokenOf('connect')
 const chaincodes = tokenOf('chaincodes')
 const launcher = tokenOf('launcher')
-const snapshots = tokenOf('snapshots')
+const images = tokenOf('images')
 /** The configuration as it was given. */
 const configured = coreToken<NetworkConfig>('network.configured')
 const request = coreToken<Request>('network.request')
@@ -186,9 +186,9 @@ const PROVIDERS: readonly Provider[] = [
     (deps) => new NodeLauncher(deps),
   ),
   useFactory(
-    snapshots,
+    images,
     { disks, setups, nodes, channels, organizations, chaincodes, generation, gateways, clock },
-    (deps) => new Snapshots(deps),
+    (deps) => new NetworkImages(deps),
   ),
 ]
 
@@ -214,7 +214,7 @@ export async function assemble(network: Scope, overrides: Overrides, only: Reque
     connect,
     chaincodes,
     launcher,
-    snapshots,
+    images,
   }
   return { ...network.getNamed(tokens), wire: network.get(resources).wire }
 }

@@ -265,7 +265,7 @@ export class Network<out N extends NetworkNames = NetworkNames> {
         ordering: plugins.ordering.name,
       })
     }
-    return { [IMAGE]: this.components.snapshots.take(), [OWNER]: this.components }
+    return { [IMAGE]: this.components.images.take(), [OWNER]: this.components }
   }
 
   /**
@@ -281,7 +281,7 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     // Each revert stops and starts all nodes, so reverts run one at a time and `stop` waits for them.
     const reverted = (this.reverting ?? Promise.resolve()).then(() => {
       if (this.stopping !== undefined) throw new NetworkError('NETWORK_STOPPED', 'cannot revert: the network was stopped')
-      return this.components.snapshots.revert(snapshot[IMAGE])
+      return this.components.images.revert(snapshot[IMAGE])
     })
     const settled = reverted
       .catch(() => {})

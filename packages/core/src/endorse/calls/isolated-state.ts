@@ -31,9 +31,9 @@ const NONE = new Uint8Array(0)
 const present = (value: Uint8Array): Uint8Array | undefined => (value.length === 0 ? undefined : value)
 
 /**
- * The state for a call whose writes are held back: the snapshot, with the writes of the transaction's earlier calls on top. As in any
+ * The state for a call whose writes are held back: the view, with the writes of the transaction's earlier calls on top. As in any
  * invocation, a read does not see the call's own writes. A key that an earlier call has written does not enter the read set, because its
- * value does not depend on the snapshot.
+ * value does not depend on the view.
  */
 export class IsolatedState implements CallState {
   private readonly simulator: TransactionSimulator

@@ -6,7 +6,7 @@ import type { ReadBudget } from '../read-budget.ts'
 import { type SimulatorOptions, TransactionSimulator } from '../simulator.ts'
 import type { TransactionHost } from '../transaction-context.ts'
 import { EarlierValues } from './earlier-values.ts'
-import { PastSnapshot, unsupported } from './past-view.ts'
+import { PastView, unsupported } from './past-view.ts'
 
 /** What takes the place of the present in one evaluation. */
 export interface Past {
@@ -14,7 +14,7 @@ export interface Past {
   readonly channel: EndorserChannel
   /** The caller releases it. */
   readonly simulator: TransactionSimulator
-  readonly state: Pick<PastSnapshot, 'refusal'>
+  readonly state: Pick<PastView, 'refusal'>
 }
 
 export interface Present {
@@ -44,7 +44,7 @@ export async function openPast({ chaincode }: ParsedProposal, block: number, pre
   const options = present.simulatorOptions(channel)
   const earlier = new EarlierValues(block, { blocks, past, budget: options.budget, yieldToEventLoop })
   earlier.checkStored()
-  const state = new PastSnapshot(await channel.snapshot(), earlier, past.index.keys !== undefined)
+  const state = new PastView(await channel.view(), earlier, past.index.keys !== undefined)
   // A key that a commit has deleted from the state would be overlooked until the index has that commit too.
   await past.indexed().catch((error) => {
     releaseQuietly(() => state.release())
@@ -65,10 +65,10 @@ export async function openPast({ chaincode }: ParsedProposal, block: number, pre
   }
 }
 
-/** A snapshot returns a key's metadata with its value, so it cannot tell which of them the chaincode wants. */
+/** A view returns a key's metadata with its value, so it cannot tell which of them the chaincode wants. */
 class PastSimulator extends TransactionSimulator {
   constructor(
-    private readonly past: PastSnapshot,
+    private readonly past: PastView,
     options: SimulatorOptions,
   ) {
     super(past, options)

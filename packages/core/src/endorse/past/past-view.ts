@@ -12,7 +12,7 @@ import type { EarlierValues } from './earlier-values.ts'
  * The public state after a block: the present one, with earlier values in place of those that have changed since. The chaincodes'
  * definitions are those of the present, because a peer runs only the code that its organization approves now.
  */
-export class PastSnapshot implements StateSnapshot {
+export class PastView implements StateSnapshot {
   readonly height: Height
   /** Why a read has failed. The evaluation must then fail, even if its chaincode has caught the error and answered with the rest. */
   refusal: Error | undefined

@@ -14,11 +14,11 @@ export type PackageReferences = Map<string, { readonly chaincodes: { readonly na
  * @param definitions the cache of an earlier call
  */
 export async function approvedDefinitions(
-  channel: Pick<EndorserChannel, 'name' | 'config' | 'snapshot' | 'packageIds'>,
+  channel: Pick<EndorserChannel, 'name' | 'config' | 'view' | 'packageIds'>,
   mspId: string,
   definitions = new RunningDefinitions(channel.name, mspId),
 ): Promise<readonly EndorsementDefinition[]> {
-  const simulator = new TransactionSimulator(await channel.snapshot(), { channel })
+  const simulator = new TransactionSimulator(await channel.view(), { channel })
   try {
     const found: EndorsementDefinition[] = []
     for (const name of await new DefinitionFlow(simulator, channel.config, mspId).names()) {

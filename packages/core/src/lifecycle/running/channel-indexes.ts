@@ -124,7 +124,7 @@ export class ChannelIndexes {
     const channel = {
       name: this.host.channel,
       config: this.committer.config,
-      snapshot: () => this.ledger.rawSnapshot(),
+      view: () => this.ledger.rawView(),
       packageIds: () => this.chaincodes.packages.list().map(({ packageId }) => packageId),
     }
     for (const definition of await approvedDefinitions(channel, this.host.mspId)) {

@@ -445,7 +445,7 @@ describe('qscc and cscc', () => {
   const channel: EndorserChannel = {
     name: 'ch1',
     config: { ...fakeConfig(['Org1MSP']), configBytes: Buffer.from('config') },
-    snapshot: () => new MemoryStateDB().snapshot(),
+    view: () => new MemoryStateDB().snapshot(),
     distribute: async () => {},
     hasTransaction: () => false,
     chaincode: () => undefined,

@@ -15,7 +15,7 @@ import type { ConflictAvoidance, HotKey } from '../../extension-points/conflict-
 import { ConflictAvoidanceToken } from '../../extension-points/conflict-avoidance.ts'
 import type { SnapshotInfo } from '../../extension-points/ledger-base.ts'
 import { inject, injectable } from '../../injection.ts'
-import { completeSnapshot, completeState } from '../../private-data/complete-reads.ts'
+import { completeState, completeView } from '../../private-data/complete-reads.ts'
 
 export const LedgerReaderToken = coreToken<LedgerReader>('LedgerReader')
 
@@ -121,11 +121,11 @@ export class LedgerReader implements ServiceLedger {
 
   /** Returns a view of the state that later commits do not change. Release it promptly: the peer keeps old values for it. */
   snapshot(): Awaitable<StateSnapshot> {
-    return andThen(this.ledger.snapshot(), completeSnapshot)
+    return andThen(this.ledger.snapshot(), completeView)
   }
 
   /** Like `snapshot`, for a simulator, which decides for itself what a missing private value means. @internal */
-  rawSnapshot(): Awaitable<StateSnapshot> {
+  rawView(): Awaitable<StateSnapshot> {
     return this.ledger.snapshot()
   }
 

@@ -165,7 +165,7 @@ export class PeerChannel {
         return committer.config
       },
       nodeLists: () => encodeLists(committer.config),
-      snapshot: () => ledger.rawSnapshot(),
+      view: () => ledger.rawView(),
       hasTransaction: (txId) => ledger.hasTransaction(txId),
       chaincode: (definition) => {
         const { notYetMember } = this

@@ -221,7 +221,7 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
   const channel = watched({
     name: 'ch',
     config: options.config ?? fakeConfig(['Org1MSP', 'Org2MSP']),
-    snapshot: () => state.snapshot(),
+    view: () => state.snapshot(),
     hasTransaction: (txId) => known.has(txId),
     chaincode: ({ name }) => instances.get(name),
     distribute: async (_txId, sets) => void distributed.push(...sets),

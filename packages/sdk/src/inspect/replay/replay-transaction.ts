@@ -91,7 +91,7 @@ export async function replayTransaction(transactionId: string, { ledger, transie
   const channel: EndorserChannel = {
     name: proposal.channelId,
     config,
-    snapshot: () => state,
+    view: () => state,
     hasTransaction: () => false,
     chaincode: ({ name }) => loaded.get(name)?.instance,
     applyIndex: ({ name }, query, collection) => applyNamedIndex(query, loaded.get(name)?.indexes ?? [], collection),

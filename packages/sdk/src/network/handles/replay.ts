@@ -98,7 +98,7 @@ export async function replayOnPeer(
 }
 
 async function deployedCode(peer: PeerChannel, name: string, version: string): ReturnType<ReplaySetup['code']> {
-  const simulator = new TransactionSimulator(await peer.ledger.rawSnapshot())
+  const simulator = new TransactionSimulator(await peer.ledger.rawView())
   const current = await new RunningDefinitions(peer.channel, peer.mspId)
     .find(simulator, name)
     .catch((error: unknown) => (error instanceof ChaincodeError ? undefined : Promise.reject(error)))

@@ -14,7 +14,7 @@ import type { Generation } from './generation.ts'
 const NO_REVOCATIONS: RevocationImage = { revoked: new Map(), lists: [] }
 
 /** Everything in a network that changes while it runs. */
-export interface SnapshotsDeps {
+export interface NetworkImagesDeps {
   readonly disks: NodeDisks
   readonly setups: OrderingSetups
   readonly nodes: NodeRegistry
@@ -27,11 +27,11 @@ export interface SnapshotsDeps {
 }
 
 /** The state of an in-memory network at one moment: its ledgers, members, nodes and chaincodes. */
-export type NetworkImage = ReturnType<Snapshots['take']>
+export type NetworkImage = ReturnType<NetworkImages['take']>
 
-/** Takes snapshots of an in-memory network and reverts to them. */
-export class Snapshots {
-  constructor(private readonly deps: SnapshotsDeps) {}
+/** Takes images of an in-memory network for `network.snapshot()`, and reverts to them. */
+export class NetworkImages {
+  constructor(private readonly deps: NetworkImagesDeps) {}
 
   take() {
     const { disks, nodes, channels, organizations, chaincodes } = this.deps

@@ -10,7 +10,7 @@ import { historyPage, listState, queryState, type StatePage } from '../../../end
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../../endorse/system-chaincode.ts'
 import { fieldKey, NAMESPACES } from '../../../lifecycle/state-layout.ts'
 import { readCollection } from '../../../private-data/collections.ts'
-import { completeSnapshot } from '../../../private-data/complete-reads.ts'
+import { completeView } from '../../../private-data/complete-reads.ts'
 
 /** The system chaincode behind `heddle state`. Its functions `get`, `list`, `query`, `history` and `history-oldest-first` take a {@link StateRequest} as JSON. */
 export const STATE_CHAINCODE = '_state'
@@ -80,12 +80,12 @@ export class StateChaincode implements SystemChaincode {
 }
 
 async function current(channel: EndorserChannel, read: string, request: StateRequest, mspId: string): Promise<StateResponse> {
-  const snapshot = completeSnapshot(await channel.snapshot())
+  const view = completeView(await channel.view())
   try {
-    await checkMember(snapshot, channel, request, mspId)
-    const { entries, bookmark, statistics } = await pageOf(snapshot, read, request)
+    await checkMember(view, channel, request, mspId)
+    const { entries, bookmark, statistics } = await pageOf(view, read, request)
     // An empty answer for a misspelled name would mislead.
-    if (entries.length === 0 && !(await snapshot.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, request.chaincode, 'Sequence'))))
+    if (entries.length === 0 && !(await view.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, request.chaincode, 'Sequence'))))
       throw new ChaincodeError('CHAINCODE_NOT_DEFINED', `channel ${channel.name} has no chaincode ${request.chaincode}`)
     const records = entries.map(({ key, value, version: { blockNumber, txNumber } }) => ({
       key,
@@ -94,7 +94,7 @@ async function current(channel: EndorserChannel, read: string, request: StateReq
     }))
     return { records, bookmark, statistics }
   } finally {
-    await snapshot.release()
+    await view.release()
   }
 }
 
