@@ -17,7 +17,9 @@ const sharingTests = globSync(
   {
     cwd: import.meta.dirname,
     // These depend on what their process has loaded or warned of, or they replace its timers or its environment.
-    exclude: ['packages/sdk/test/e2e/{data-privacy,debugging,load-plugin,plugins,private-values-in-blocks,test-networks}.*'],
+    exclude: [
+      'packages/sdk/test/e2e/{data-privacy,debugging,kernel,load-plugin,plugins,private-values-in-blocks,test-networks}.*',
+    ],
   },
 ).map((path) => path.replaceAll('\\', '/'))
 /** These fast files share a second process. Fabric's client libraries are loaded there, but no other version of its messages. */

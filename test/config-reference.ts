@@ -95,7 +95,7 @@ function pluginSections(listed: Place['listed']): string[] {
       .map(([entry]) => name + entry.slice(1))
   })
   // The built-in plugin `deliver` has no public entry.
-  return [...specifiers, '@heddle/core/internal/node/peer/dissemination/plugin']
+  return [...specifiers, '@heddle/core/internal/deliver/peer/plugin']
     .flatMap((specifier) => {
       const plugin = load(specifier).default as { name: string; provides?: string; options?: Schema } | undefined
       if (plugin?.provides === undefined) return []

@@ -123,7 +123,7 @@ describe('between packages', () => {
       'chaincode-node': ['long', 'yaml', 'fabric-contract-api', 'fabric-shim'],
       client: ['@grpc/grpc-js', 'yaml'],
       'consensus-kit': [],
-      core: ['ajv', 'import-meta-resolve', 'reflect-metadata', 'tsyringe'],
+      core: ['reflect-metadata', 'tsyringe'],
       'identity-x509': [
         '@noble/curves',
         '@noble/hashes',
@@ -133,7 +133,7 @@ describe('between packages', () => {
         '@peculiar/asn1-schema',
         '@peculiar/asn1-x509',
       ],
-      sdk: ['diff', 'pino', 'prom-client', 'tar-stream', 'yaml'],
+      sdk: ['ajv', 'diff', 'import-meta-resolve', 'pino', 'prom-client', 'tar-stream', 'yaml'],
       storage: ['classic-level', 'lru-cache', 're2js'],
     })
   })
@@ -176,19 +176,29 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'index.ts',
   ],
   client: ['gateway', 'protocol', 'grpc', 'relay', 'connect', 'file-checkpointer.ts web-crypto.ts', 'entries', 'index.ts'],
-  core: ['injection.ts', 'channel', 'config', 'flow', 'broadcast', 'node', 'node/peer', 'node/orderer', 'compose', 'index.ts'],
+  core: [
+    'injection.ts concurrency',
+    'channel',
+    'config',
+    'extension-points endorse order deliver validate commit lifecycle private-data',
+    'gateway/broadcast',
+    'node',
+    'node/peer gateway commit/pipeline deliver/peer lifecycle/running private-data/distribution',
+    'compose',
+    'index.ts',
+  ],
   sdk: [
     'package-versions.ts',
+    'channel-config',
     'config',
     'observability',
-    'compose/plugins/builtin-plugins.ts compose/plugins/open-identity.ts',
-    'ledger-tools/offline ledger-tools/snapshot-folder.ts',
+    'compose/plugins/loader compose/plugins/builtin-plugins.ts compose/plugins/open-identity.ts',
+    'ledger-tools/offline',
     'pki',
     'clients',
     'inspect',
     'admin',
     'directory',
-    'status',
     'rpc',
     'compose nodes',
     'network',
@@ -198,6 +208,11 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
+/** The SDK's features. Each may use those before it. */
+const FEATURES = ['key-holds', 'snapshots', 'recovery', 'migration', 'upkeep', 'status', 'fabric-channels']
+
+const featureOf = (path: string | undefined): string | undefined => /^packages\/sdk\/src\/features\/([^/]+)/.exec(path ?? '')?.[1]
+
 describe('inside a package', () => {
   it.each(Object.entries(LAYERS))('every file of %s belongs to a layer, and imports from no outer one', (name, layers) => {
     const layerOf = new Map(
@@ -206,9 +221,20 @@ describe('inside a package', () => {
         .sort((a, b) => a.place.length - b.place.length)
         .flatMap(({ place, index }) => shippedBelow(`${name}/${place}`).map(({ path }) => [path, index] as const)),
     )
-    const files = shippedBelow(name)
+    // A feature spans the layers, from its formats to its provider list. The next test gives its rule.
+    const files = shippedBelow(name).filter((file) => featureOf(file.path) === undefined)
     expect(files.map(({ path }) => path).filter((path) => !layerOf.has(path))).toEqual([])
     expect(importsWhere(files, ({ target }, { path }) => (layerOf.get(target ?? path) ?? 0) > layerOf.get(path)!)).toEqual([])
+  })
+
+  it('each feature has a provider list, and uses other features in one direction', () => {
+    const files = shippedBelow('sdk/features')
+    expect(files.filter(({ path }) => path.endsWith('/providers.ts')).map(({ path }) => featureOf(path))).toEqual(
+      FEATURES.toSorted(),
+    )
+    expect(files.map(({ path }) => path).filter((path) => !FEATURES.includes(featureOf(path)!))).toEqual([])
+    const rankOf = (path: string | undefined): number => FEATURES.indexOf(featureOf(path)!)
+    expect(importsWhere(files, ({ target }, { path }) => rankOf(target) > rankOf(path))).toEqual([])
   })
 
   it("the client's gateway loads none of Node's modules, except through the API's hash function", () => {
@@ -221,8 +247,8 @@ describe('inside a package', () => {
   })
 
   it('validation never imports commit', () => {
-    const commit = shippedBelow('core/flow/commit').map(({ path }) => path)
-    expect(importsWhere(shippedBelow('core/flow/validate'), ({ target }) => commit.includes(target ?? ''))).toEqual([])
+    const commit = shippedBelow('core/commit').map(({ path }) => path)
+    expect(importsWhere(shippedBelow('core/validate'), ({ target }) => commit.includes(target ?? ''))).toEqual([])
   })
 
   it("only core's injection.ts imports tsyringe and reflect-metadata", () => {

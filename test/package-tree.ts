@@ -38,7 +38,7 @@ const byPath = new Map(packageSources.map((file) => [file.path, file]))
 export const shipped: readonly SourceFile[] = packageSources.filter((file) => !file.isTest && file.path.split('/')[2] === 'src')
 
 /**
- * Returns the shipped files of packages or of their folders, such as `api` or `core/flow`.
+ * Returns the shipped files of packages or of their folders, such as `api` or `core/order`.
  *
  * @throws Error if one of them has no files, because a rule about it could then never fail
  */

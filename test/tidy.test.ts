@@ -18,12 +18,20 @@ describe('every rule has one home', () => {
   })
 
   it('one function lists folders, so that foreign entries are ignored everywhere', () => {
-    const listing = shippedBelow('storage', 'core', 'sdk/ledger-tools', 'sdk/network', 'sdk/nodes', 'sdk/governance')
+    const listing = shippedBelow(
+      'storage',
+      'core',
+      'sdk/features',
+      'sdk/ledger-tools',
+      'sdk/network',
+      'sdk/nodes',
+      'sdk/governance',
+    )
     const unfiltered = listing.filter(({ code }) => !code.includes('isForeignEntry('))
     // One protects everything in a folder. The others accept only the names of LevelDB's files or of markers.
     expect(matching(unfiltered, /\breaddir(?:Sync)?\(/).sort()).toEqual([
-      'sdk/ledger-tools/verify/stored-state.ts',
-      'sdk/nodes/copy-markers.ts',
+      'sdk/features/recovery/copy-markers.ts',
+      'sdk/features/upkeep/verify/stored-state.ts',
       'storage/disk/private-folder.ts',
       'storage/level/open-database.ts',
       'storage/level/table-check.ts',
@@ -42,8 +50,8 @@ describe('every rule has one home', () => {
     const loop =
       /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/
     expect(matching(shippedBelow(...BASE, 'cli'), loop)).toEqual([
-      'core/broadcast/broadcast-in-turn.ts',
-      'core/broadcast/quorum-broadcaster.ts',
+      'core/gateway/broadcast/broadcast-in-turn.ts',
+      'core/gateway/broadcast/quorum-broadcaster.ts',
     ])
   })
 
@@ -63,7 +71,7 @@ describe('every rule has one home', () => {
   })
 
   it('only the topology reads the option `only`, and whether a network is a consortium', () => {
-    const network = shippedBelow('sdk/network')
+    const network = shippedBelow('sdk/network', 'sdk/features/migration/network', 'sdk/features/status/health')
     expect(matching(network, /\bonly(?: [!=]==|\?\.)|\bconfig\.consortium\b|\bconfig\.nodes\.length\b/)).toEqual([
       'sdk/network/consortium/join-channel.ts',
       'sdk/network/hosting/topology.ts',
@@ -86,11 +94,11 @@ describe('one style', () => {
       'client/gateway/context.ts',
       'client/grpc/grpc-channel.ts',
       'client/grpc/grpc-gateway.ts',
-      'core/node/peer/snapshots/ledger-snapshot.ts',
       'identity-x509/ca/certificate-authority.ts',
       'identity-x509/msp/x509-identity-provider.ts',
       'identity-x509/signature-pool/threaded-signature-pool.ts',
       'identity-x509/signature-pool/worker-group.ts',
+      'sdk/features/snapshots/ledger-snapshot.ts',
       'statedb-couchdb/client.ts',
       'statedb-couchdb/login.ts',
       'storage/state-db/remote/remote-state-db.ts',
@@ -108,10 +116,21 @@ describe('determinism', () => {
   /** The formats, the pipeline and consensus, which reach the outside only through the environment port. */
   const pure = [
     ...shippedBelow('api/model', 'api/ports', 'api/concurrency', 'api/channel', 'api/endorsement', 'api/ordering', 'api/deliver'),
-    ...shippedBelow('core/channel', 'core/flow'),
+    ...shippedBelow('core/channel', 'core/extension-points', 'core/concurrency', 'sdk/channel-config'),
+    ...shippedBelow('core/endorse', 'core/order', 'core/deliver', 'core/validate', 'core/commit', 'core/private-data'),
+    ...shippedBelow(
+      'core/lifecycle/packages',
+      'core/lifecycle/system-chaincode',
+      'sdk/features/upkeep/scrub',
+      'sdk/features/key-holds',
+    ),
     ...shipped.filter(({ path }) => path.startsWith('packages/consensus-')),
   ]
-  const nodes = shippedBelow('core/node', 'sdk/nodes', 'sdk/rpc', 'sdk/directory', 'sdk/status')
+  const nodes = [
+    ...shippedBelow('core/node', 'core/gateway', 'core/lifecycle', 'sdk/nodes', 'sdk/rpc', 'sdk/directory'),
+    // The rest of the features runs in commands and in the process's own servers.
+    ...shippedBelow('sdk/features').filter(({ path }) => !/\/(backup|rebuild|verify|health)\/|\/import-ledger/.test(path)),
+  ]
 
   it('the formats, the pipeline, consensus and nodes take time and randomness from the environment', () => {
     // Long work yields after a fixed number of steps, which is the same in every run.

@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'host: unknown outcome reported as not ordered on stop',
-    file: `${order}/ordering-host.ts`,
+    file: `${order}/broadcast-service.ts`,
     find: "? new OrderError('ORDER_OUTCOME_UNKNOWN', 'ordering ended before",
     replace: "? new OrderError('ORDER_UNAVAILABLE', 'ordering ended before",
     focus: { faults: ['orderly-restart'] },
