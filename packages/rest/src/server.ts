@@ -77,7 +77,7 @@ export async function startServer(
   const app: FastifyInstance = Fastify({
     serverFactory: () => listener.server,
     bodyLimit: maxBodyBytes,
-    frameworkErrors: fail,
+    frameworkErrors: (error, request, reply) => void fail(error, request, reply),
     clientErrorHandler: refuseConnection,
   })
   app.decorate('connections', listener.connections)
