@@ -12,7 +12,7 @@ import { ORDERER_CHANNEL } from '../../src/nodes/orderer-channel-providers.ts'
 
 vi.mock('../../src/features/key-holds/providers.ts', () => ({ KEY_HOLDS: [] }))
 vi.mock('../../src/features/fabric-channels/providers.ts', () => ({ FABRIC_CHANNELS: [] }))
-vi.mock('../../src/features/snapshots/providers.ts', () => ({ SNAPSHOTS: [] }))
+vi.mock('../../src/features/snapshots/providers.ts', async (original) => ({ ...(await original<object>()), SNAPSHOTS: [] }))
 vi.mock('../../src/features/status/providers.ts', () => ({ PEER_STATUS: [], ORDERER_STATUS: [] }))
 vi.mock('../../src/features/upkeep/providers.ts', async (original) => ({
   // The supervisor of a peer reads the process's turns itself.
