@@ -100,10 +100,7 @@ export async function resolveFirst(
       }
     }
     // Unlike in a URL, `#` and `%` are literal in a path: a folder may be named `c#`.
-    const path =
-      isPath && parent.startsWith('file:')
-        ? resolvePath(fileURLToPath(new URL('../../../../../core/src/compose/plugins', parent)), specifier)
-        : undefined
+    const path = isPath && parent.startsWith('file:') ? resolvePath(fileURLToPath(new URL('.', parent)), specifier) : undefined
     const file = path === undefined ? undefined : await moduleAt(path)
     if (file !== undefined) return pathToFileURL(file).href
   }
