@@ -2,10 +2,8 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type ConnectOptions, connect } from '@heddle/client'
-import { type Gateway, loadConfigFile, networkFile, prepareNetwork, startNetwork } from '@heddle/sdk'
+import { type Gateway, networkFile } from '@heddle/sdk'
 import { TcpProxy } from '@heddle/testkit'
-import type { Child } from '../../../packages/testkit/src/child.ts'
-import { eventually } from '../support/eventually.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
 
 export const CHANNEL = 'main'
@@ -46,21 +44,18 @@ export class FailoverNetwork extends NodeProcesses {
       channels: { [CHANNEL]: {} },
       dissemination: { use: 'deliver', options: { minBackOff: 20, maxBackOff: 200 } },
       chaincodeRuntime: 'inline',
-      chaincodes: { [CHAINCODE]: { module: fileURLToPath(new URL('./chaincode.ts', import.meta.url)), version: '1' } },
+      chaincodes: {
+        [CHAINCODE]: { module: fileURLToPath(new URL('../support/faults/chaincode.ts', import.meta.url)), version: '1' },
+      },
       storage: { folder: './data' },
       nodes: { ...nodes, [ORDERER]: { ...orderer, address: new URL(this.toOrderer.url).host, listen: orderer.address } },
       services,
     }
-    await writeFile(this.config, JSON.stringify(definition))
+    await this.define(definition)
     const proxied = { ...services, [FOREIGN]: new URL(this.toForeignPeer.url).host }
     await writeFile(this.clientFile, JSON.stringify({ ...definition, services: proxied }))
-    const loaded = await loadConfigFile(this.config)
-    const config = { ...loaded, log: { ...loaded.log, level: 'silent' as const } }
-    await prepareNetwork(config)
     await this.start(ORDERER, ...this.peers)
-    await using administrator = await startNetwork(config, { only: [] })
-    await eventually('the chaincode is deployed', () => administrator.deploy())
-    await this.settled()
+    await (await this.deployChaincodes()).stop()
   }
 
   /** Returns a gateway of Org1, unless the options say otherwise. It is closed with the network at the latest. */
@@ -77,10 +72,6 @@ export class FailoverNetwork extends NodeProcesses {
         if (sender === 'client' && data.length >= MIN_BROADCAST_BYTES) resolve()
       }
     })
-  }
-
-  process(name: string): Child {
-    return this.children.get(name)!
   }
 
   /** Starts peers, and waits until they have caught up. */

@@ -8,6 +8,8 @@ import { within } from '@heddle/testkit'
 import { beforeAll, describe } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
+import { type Action, perform } from '../support/faults/actions.ts'
+import { Load } from '../support/faults/load.ts'
 import { sequence } from '../support/sequence.ts'
 import { keepsFolders } from '../support/settings.ts'
 import { CHAINCODE, CHANNEL, FailoverNetwork, FIRST, FOREIGN, SECOND } from './failover-network.ts'
@@ -60,10 +62,6 @@ class Client {
   readonly blocks: Recorder<Block>
   readonly gateway: Gateway
   readonly name: string
-  /** By key, the ID of the transaction that a submit has returned. */
-  readonly written = new Map<string, string>()
-  readonly failures: unknown[] = []
-  private lastKey = 0
 
   constructor(name: string, gateway: Gateway) {
     this.name = name
@@ -78,33 +76,14 @@ class Client {
       ({ number }) => `${number}`,
     )
   }
-
-  /** Keeps submits on new keys in flight until the signal is aborted or one fails. */
-  async load(signal: AbortSignal): Promise<void> {
-    const contract = contractOf(this.gateway)
-    const work = async (): Promise<void> => {
-      while (!signal.aborted && this.failures.length === 0) {
-        const key = `${this.name} ${this.lastKey++}`
-        await contract.submit('put', key, 'value').then(
-          (txId) => this.written.set(key, String(txId)),
-          (error) => this.failures.push(error),
-        )
-      }
-    }
-    await Promise.all(Array.from({ length: IN_FLIGHT }, work))
-  }
-
-  /** Waits until some more submits have ended. */
-  async progress(submits: number): Promise<void> {
-    const goal = this.written.size + submits
-    await eventually(`the ${this.name} client makes progress`, async () => this.written.size >= goal || this.failures.length > 0)
-  }
 }
 
 describe('a client of an organization with two peers', () => {
   let net: FailoverNetwork
   let clients: Client[]
   let firstBlock: number
+  /** By key, the ID of the transaction that a submit has returned. */
+  const written = new Map<string, string>()
   beforeAll(async () => {
     net = await FailoverNetwork.create()
     return () => net.close(keepsFolders)
@@ -123,25 +102,22 @@ describe('a client of an organization with two peers', () => {
   }
 
   /** Runs a fault under load, and compares what the clients saw with the ledger. The faulty peer is still out when they are compared. */
-  const survive = async (fault: () => Promise<unknown>): Promise<string> => {
-    const stop = new AbortController()
-    const loads = clients.map((client) => client.load(stop.signal))
-    try {
-      await Promise.all(clients.map((client) => client.progress(IN_FLIGHT)))
-      // Some submits then have an unknown outcome.
-      await Promise.race([net.nextBroadcast(), ...loads])
-      await fault()
-      await Promise.all(clients.map((client) => client.progress(IN_FLIGHT)))
-    } finally {
-      stop.abort()
-      await Promise.all(loads)
+  const survive = async (fault: Action): Promise<string> => {
+    using load = new Load<string>({ loops: IN_FLIGHT, tolerates: 'none' })
+    for (const { name, gateway } of clients) {
+      const contract = contractOf(gateway)
+      load.add(name, async (key) => String(await contract.submit('put', key, 'value')))
     }
-    for (const { name, failures } of clients)
-      if (failures.length > 0) throw new Error(`${failures.length} calls of the ${name} client failed`, { cause: failures[0] })
+    await load.progress()
+    // Some submits then have an unknown outcome.
+    await within(LONG_TIMEOUT_MS, net.nextBroadcast(), 'a broadcast')
+    await perform([fault], net)
+    await load.progress()
+    await load.stop()
+    for (const [key, txId] of load.acknowledged) written.set(key, txId)
 
     const blocks = await readLedger()
     const transactions = blocks.flatMap(transactionsOf)
-    const written = new Map(clients.flatMap((client) => [...client.written]))
     for (const { key, txId, status } of transactions) {
       assert.equal(txId, written.get(key), `the key ${key} has a second transaction`)
       assert.match(status, /^(VALID|DUPLICATE_TXID)$/)
@@ -163,17 +139,17 @@ describe('a client of an organization with two peers', () => {
   })
 
   // A listener reconnects only if its peer is the faulty one, so these steps also show that each fault hits the peer in use.
-  step('no call fails and no event is lost when its peer is killed', () => survive(() => net.kill(FIRST)))
+  step('no call fails and no event is lost when its peer is killed', () => survive(['kill', FIRST]))
 
   step('no call fails and no event is lost when its peer drains and stops', async () => {
     await net.restart(FIRST)
-    return survive(async () => assert.equal(await net.process(SECOND).stop('SIGTERM'), 0))
+    return survive(['stop', SECOND])
   })
 
   step('no call fails and no event is lost when its peer is suspended', async () => {
     await net.restart(SECOND)
-    const figures = await survive(async () => net.process(FIRST).signal('SIGSTOP'))
-    net.process(FIRST).signal('SIGCONT')
+    const figures = await survive(['suspend', FIRST])
+    net.resume(FIRST)
     for (const { gateway } of clients) await gateway.close()
     return figures
   })

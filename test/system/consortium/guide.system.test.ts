@@ -13,12 +13,17 @@ import { eventually } from '../support/eventually.ts'
 import { type StepBody, sequence } from '../support/sequence.ts'
 import { isFull, keepsFolders } from '../support/settings.ts'
 import { refuses, refusesBadFiles, refusesBadRestores, refusesMinority } from './bad-input.ts'
+import { CommandLoad } from './command-load.ts'
 import { Consortium, ORGANIZATIONS } from './consortium.ts'
-import { Load } from './load.ts'
 import { assertKeysStayHome } from './private-keys.ts'
 
 let consortium: Consortium
-const load = new Load()
+/** It calls the guide's contract. The status of each order is its key. */
+const load = new CommandLoad(
+  (channel, key, signal) =>
+    channel.contract('orders').newProposal('put', { arguments: [JSON.stringify({ id: key, status: key })], signal }),
+  1,
+)
 const configOf = (organization: string): string => consortium.path(organization, 'network.yaml')
 
 beforeAll(async () => {
@@ -173,11 +178,11 @@ async function assertNothingLost(): Promise<string> {
     )
     const state = new Map(records.map(({ value }) => JSON.parse(value)).map(({ id, status }) => [id, status]))
     assert.deepEqual(
-      load.acknowledged.filter((key) => state.get(key) !== key),
+      [...load.acknowledged.keys()].filter((key) => state.get(key) !== key),
       [],
       `lost at ${peer}`,
     )
     assert.equal(state.has('stolen'), false)
   }
-  return `${load.acknowledged.length} acknowledged, ${load.failures.length} failed`
+  return `${load}`
 }

@@ -14,8 +14,8 @@ import { eventually } from '../support/eventually.ts'
 import { freePortRange } from '../support/ports.ts'
 import { sequence } from '../support/sequence.ts'
 import { keepsFolders } from '../support/settings.ts'
+import { CommandLoad } from './command-load.ts'
 import { Consortium } from './consortium.ts'
-import { Load } from './load.ts'
 
 const OPEN_FILES = 1_024
 const START_TIMEOUT_MS = 240_000
@@ -40,7 +40,7 @@ let consortium: Consortium
 const nodes = new Map<Member, Child>()
 /** The reading ends of the pipes that are the nodes' standard error. */
 const logs = new Map<Member, number>()
-const load = new Load(
+const load = new CommandLoad(
   (channel, key, signal) => channel.contract('notes').newProposal('put', { arguments: [key, key], signal }),
   4,
 )
@@ -136,14 +136,12 @@ step("both commit while a client leaks connections, Buyer's log is not read and 
   await seller.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
   await load.progress()
   // The chaincode needs Seller's endorsement, so calls fail until Seller is back.
-  const failures = load.failures.splice(0)
+  const figures = `${load}`
   assert.deepEqual(
-    failures.filter(({ error }) => error.duty !== 'retry' && error.duty !== 'ask-status'),
+    load.failures.splice(0).filter(({ error }) => error.duty !== 'retry' && error.duty !== 'ask-status'),
     [],
   )
-  const kinds = Map.groupBy(failures, ({ mspId, error }) => `${error.code} at ${mspId}`)
-  const counts = Array.from(kinds, ([kind, { length }]) => `${length} ${kind}`).join(', ')
-  return `${load.acknowledged.length} transactions committed; while Seller restarted, ${counts}`
+  return figures
 })
 
 step('the log continues when it is read, and says how many lines it has dropped', async () => {

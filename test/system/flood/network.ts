@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@heddle/client'
-import { createNetwork, type Gateway, loadConfigFile, type Network, networkFile, prepareNetwork, startNetwork } from '@heddle/sdk'
+import { createNetwork, type Gateway, loadConfigFile, type Network, networkFile, prepareNetwork } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import type { Mutant } from '@heddle/testkit/simulator'
 import { mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
@@ -74,12 +74,6 @@ export class FloodNetwork extends NodeProcesses {
 
   connectAs(user: 'client' | 'stolen'): Promise<Gateway> {
     return connect(networkFile(this.config), { organization: 'Victim', user })
-  }
-
-  /** Connects as the administrators of all organizations. */
-  async administer(): Promise<Network> {
-    const config = await loadConfigFile(this.config)
-    return startNetwork({ ...config, log: { ...config.log, level: 'silent' } }, { only: [] })
   }
 
   /** Each flood gets new certificates, because gossip bans those that misbehave. */

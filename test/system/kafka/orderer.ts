@@ -1,20 +1,8 @@
-import { randomBytes } from 'node:crypto'
-import { ChannelHeader, ConfigUpdate, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
+import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 import type { Environment, LocalNodes, Plugin } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import type { ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
-import {
-  BlockFileStore,
-  computeConfigUpdate,
-  configUpdateEnvelope,
-  fileDisk,
-  genesisBlock,
-  InProcessHub,
-  type OrderingHost,
-  openOrdererChannel,
-  setBatchSize,
-  signConfigUpdate,
-} from '@heddle/sdk/testing'
+import { BlockFileStore, fileDisk, genesisBlock, InProcessHub, type OrderingHost, openOrdererChannel } from '@heddle/sdk/testing'
 import kafka, { type KafkaOptions } from '../../../packages/consensus-kafka/src/index.ts'
 import {
   keyedHashMsp,
@@ -48,7 +36,6 @@ export interface Orderer {
 }
 
 const client = keyedHashSigner('ClientMSP', 'client', 'one')
-const admin = keyedHashSigner('OrdererMSP', 'admin', 'one')
 
 export async function startOrderer(
   setup: OrdererSetup,
@@ -126,16 +113,6 @@ export async function startOrderer(
       await store.close()
     },
   }
-}
-
-/** Returns a config update based on the node's current configuration. */
-export async function configUpdate(host: OrderingHost, maxMessageCount: number): Promise<Uint8Array> {
-  const { config } = host.config
-  const nonce = randomBytes(24)
-  const update = computeConfigUpdate(CHANNEL, config, setBatchSize(config, { maxMessageCount }))
-  const bytes = ConfigUpdate.encode(update)
-  const signature = await signConfigUpdate(bytes, admin, nonce)
-  return configUpdateEnvelope(bytes, [signature], admin, { timestamp: 0, nonce })
 }
 
 /** Returns a transaction of about `size` bytes with the given ID. */

@@ -2,18 +2,14 @@
 import assert from 'node:assert/strict'
 import { beforeAll, describe, it, vi } from 'vitest'
 import { requiredSettings } from '../../../packages/consensus-kafka/src/cluster/topic-settings.ts'
+import { campaign } from '../support/faults/campaign.ts'
 import { isFull } from '../support/settings.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
-import { Campaign } from './fault-campaign.ts'
 import { KafkaCluster } from './kafka-cluster.ts'
 import { kafkaClassPath } from './kafka-jars.ts'
-import { networkCampaign } from './network-campaign.ts'
+import { brokerKills } from './scenarios.ts'
 import { GIVEN_BROKERS, log } from './test-cluster.ts'
 import { channelInfo, errorOf, MAX_RECORD_BYTES, provider, some, uniquePrefix } from './test-logs.ts'
-
-const KILLS = 40
-/** Endorsement and peers compete with the brokers for CPU, so a complete network has a shorter long form. */
-const NETWORK_KILLS = isFull ? 10 : 3
 
 describe.skipIf(GIVEN_BROKERS.length > 0)('three brokers', () => {
   let cluster: KafkaCluster
@@ -86,16 +82,16 @@ describe.skipIf(GIVEN_BROKERS.length > 0)('three brokers', () => {
     await logs.stop()
   })
 
-  it(`three orderers on three brokers, ${KILLS} brokers and ${KILLS} orderers killed under load: nothing acknowledged is lost, all chains are equal`, {
-    timeout: KILLS * 90_000,
-  }, async ({ annotate, skip }) => {
-    skip(!isFull, 'it takes minutes, so it needs --full')
-    await annotate(JSON.stringify(await new Campaign({ cluster, admin, kills: KILLS, options: {}, log }).run()))
+  const kafka = () => ({ cluster, admin })
+
+  describe('brokers and orderers are killed while clients submit through peers', () => {
+    const clients = { writer: 'resend', loops: 8, tolerates: 'typed' } as const
+    campaign(brokerKills(kafka, { rounds: isFull ? 10 : 3, clients, acksBetweenFaults: 25, reconfigures: false }))
   })
 
-  it(`a complete network on three brokers, ${NETWORK_KILLS} brokers and ${NETWORK_KILLS} orderers killed under load: each acknowledged transaction is VALID exactly once on every peer, with one commit hash`, {
-    timeout: NETWORK_KILLS * 150_000,
-  }, async ({ annotate }) => {
-    await annotate(await networkCampaign({ cluster, admin, kills: NETWORK_KILLS, log }))
+  describe('brokers and orderers are killed while clients broadcast to the orderers, and the config changes', () => {
+    const clients = { writer: 'broadcast', loops: 18, tolerates: 'transient' } as const
+    if (isFull) campaign(brokerKills(kafka, { rounds: 40, clients, acksBetweenFaults: 40, reconfigures: true }))
+    else it('nothing acknowledged is lost', ({ skip }) => skip('it takes minutes, so it needs --full'))
   })
 })

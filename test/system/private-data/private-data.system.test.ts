@@ -8,6 +8,8 @@ import { connect } from '@heddle/client'
 import type { PrivateDataWrite } from '@heddle/sdk/types'
 import { beforeAll, describe } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { type Action, perform } from '../support/faults/actions.ts'
+import { Load } from '../support/faults/load.ts'
 import { sequence } from '../support/sequence.ts'
 import { isFull, keepsFolders } from '../support/settings.ts'
 import { ORDERER, PrivateNetwork } from './private-network.ts'
@@ -152,27 +154,18 @@ describe.for(isFull ? ['deliver', 'gossip'] : ['deliver'])('private data among t
   )
 
   step(`${dissemination}: members are killed under load, and end with every acknowledged value`, async () => {
-    let written = 0
-    let isRunning = true
-    const writer = async (collection: string, index: number): Promise<void> => {
-      for (let count = 0; isRunning; count++, written++) await put(collection, `load ${index} ${count}`)
-    }
-    const load = Promise.all(['pushed', 'pushed', 'pulled', 'pulled'].map(writer))
-    const more = (goal = written + 20) => Promise.race([load, eventually('the load advances', async () => written >= goal)])
-    try {
-      for (let round = isFull ? 5 : 1; round > 0; round--)
-        for (const victim of [org2[0]!, org1[0]!]) {
-          await more()
-          await net.kill(victim)
-          await net.start(victim)
-        }
-      await more()
-    } finally {
-      isRunning = false
-    }
-    await load
+    using load = new Load({ loops: 2, tolerates: 'none' })
+    for (const collection of ['pushed', 'pulled']) load.add(collection, (key) => put(collection, key))
+    const round = [org2[0]!, org1[0]!].flatMap((name): Action[] => [
+      ['acknowledge', 20],
+      ['kill', name],
+      ['start', name],
+    ])
+    for (let rounds = isFull ? 5 : 1; rounds > 0; rounds--) await perform(round, net, load)
+    await load.more(20)
+    await load.stop()
     await Promise.all([hasAll('Org1'), hasAll('Org2')])
-    return `${written} transactions`
+    return `${load}`
   })
 
   step(

@@ -1,9 +1,8 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Contract, loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/sdk'
+import type { Contract, Network } from '@heddle/sdk'
 import type { NodeOptions } from '../../../packages/testkit/src/child.ts'
-import { eventually } from '../support/eventually.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
 
 export const ORDERER = 'orderer0.orderer'
@@ -62,7 +61,7 @@ export class PrivateNetwork extends NodeProcesses {
       requireTwoPrivateCopies: false,
       limits: { privateDataTimeout: 30_000 },
     }
-    await prepareNetwork(await this.configure(['Org1', 'Org2'], 1))
+    await this.define(this.definitionWith(['Org1', 'Org2'], 1))
     await this.start(ORDERER, ...this.peers)
     await this.deploy(['Org1', 'Org2'], 1)
   }
@@ -70,10 +69,8 @@ export class PrivateNetwork extends NodeProcesses {
   /** Commits a definition with these members of the collections. */
   async deploy(members: readonly string[], sequence: number): Promise<void> {
     await this.client?.stop()
-    const client = await startNetwork(await this.configure(members, sequence), { only: [] })
-    this.client = client
-    await eventually('the chaincode is deployed', () => client.deploy())
-    await this.settled()
+    await writeFile(this.config, JSON.stringify(this.definitionWith(members, sequence)))
+    this.client = await this.deployChaincodes()
   }
 
   /** Returns the peers of an organization. */
@@ -122,11 +119,6 @@ export class PrivateNetwork extends NodeProcesses {
     }
   }
 
-  override async close(keep: boolean): Promise<void> {
-    await this.client?.stop()
-    await super.close(keep)
-  }
-
   protected override optionsOf(name: string): NodeOptions {
     return {
       execArgv: ['--import', new URL('./record-tls.ts', import.meta.url).href],
@@ -138,10 +130,7 @@ export class PrivateNetwork extends NodeProcesses {
     return join(this.folder, `${name}.${place}`)
   }
 
-  private async configure(members: readonly string[], sequence: number) {
-    const chaincodes = { vault: chaincode(members, sequence) }
-    await writeFile(this.config, JSON.stringify({ ...this.definition, chaincodes, ...this.overrides }))
-    const config = await loadConfigFile(this.config)
-    return { ...config, log: { ...config.log, level: 'silent' as const } }
+  private definitionWith(members: readonly string[], sequence: number): object {
+    return { ...this.definition, chaincodes: { vault: chaincode(members, sequence) }, ...this.overrides }
   }
 }

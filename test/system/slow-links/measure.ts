@@ -98,10 +98,10 @@ export async function measure(experiment: Experiment, openLinks: OpenLinks = pro
 }
 
 /** Returns the orderers to which the client sends, once an envelope has been ordered. */
-async function warmedUp(network: SlowNetwork, { sendTo, envelopeBytes }: Experiment): Promise<BroadcastEndpoint[]> {
+async function warmedUp(network: SlowNetwork, { ordering, sendTo, envelopeBytes }: Experiment): Promise<BroadcastEndpoint[]> {
   const orderers = await network.connect()
   await eventually('an envelope is ordered', async () => orderers[0]!.broadcast(await network.envelope(envelopeBytes)))
-  const leader = await network.leader()
+  const leader = await network.leader(ordering)
   return sendTo === 'all' ? orderers : orderers.filter(({ node }) => (node === leader) === (sendTo === 'leader')).slice(-1)
 }
 

@@ -3,10 +3,9 @@ import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
-import { loadConfigFile, type Network, serializeIdentity, startNetwork } from '@heddle/sdk'
+import { type Network, serializeIdentity } from '@heddle/sdk'
 import { type BroadcastEndpoint, hostOf } from '@heddle/sdk/host'
 import type { NodeOptions } from '../../../packages/testkit/src/child.ts'
-import { eventually } from '../support/eventually.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
 import type { Links, OpenLinks } from './links.ts'
 
@@ -23,7 +22,6 @@ export interface Layout {
 /** Nodes with default options behind slow links, and a client in this process whose links are not limited. No node runs at first. */
 export class SlowNetwork extends NodeProcesses {
   links!: Links
-  private ordering!: Layout['ordering']
   private clients: Network | undefined
 
   static async open({ ordering, orderers, megabits }: Layout, openLinks: OpenLinks): Promise<SlowNetwork> {
@@ -31,7 +29,6 @@ export class SlowNetwork extends NodeProcesses {
     const network = new SlowNetwork(await createNetworkFolder('slow-links'), names, [PEER])
     const { nodes, services } = await network.assignAddresses()
     const ports = new Map(Object.entries(nodes).map(([name, { address }]) => [name, Number(address.split(':')[1])]))
-    network.ordering = ordering
     network.links = await openLinks(ports, (megabits * 1e6) / 8)
     const definition = {
       organizations: ['Org1'],
@@ -51,8 +48,7 @@ export class SlowNetwork extends NodeProcesses {
 
   /** Returns a client of each orderer. */
   async connect(): Promise<BroadcastEndpoint[]> {
-    const config = await loadConfigFile(this.config)
-    this.clients = await startNetwork({ ...config, log: { ...config.log, level: 'silent' } }, { only: [] })
+    this.clients = await this.administer()
     return Promise.all(this.orderers.map((name) => hostOf(this.clients!).remoteOrderer(name, CHANNEL, this.identity)))
   }
 
@@ -70,21 +66,12 @@ export class SlowNetwork extends NodeProcesses {
     return new EnvelopeView(Envelope.encode({ payload, signature: await signer!.sign(payload) }))
   }
 
-  leader(): Promise<string> {
-    return eventually('the orderers have a leader', async () => {
-      for (const name of this.children.keys())
-        if ((await this.metric(name, `heddle_${this.ordering}_is_leader`)) === 1) return name
-      return false
-    })
-  }
-
   /** Returns the value of a metric on each orderer. */
   ordererMetrics(metric: string): Promise<number[]> {
     return Promise.all(this.orderers.map((name) => this.metric(name, metric)))
   }
 
   override async close(keep: boolean): Promise<void> {
-    await this.clients?.stop()
     await super.close(keep)
     this.links[Symbol.dispose]()
   }

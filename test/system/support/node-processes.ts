@@ -1,13 +1,16 @@
+import assert from 'node:assert/strict'
 import { appendFileSync } from 'node:fs'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { Child, type NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from './eventually.ts'
 
 const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
 const START_TIMEOUT_MS = 120_000
+const STOP_TIMEOUT_MS = 120_000
 
 /** Returns the sum of a metric over the series whose labels contain `label`. */
 export type Metrics = (metric: string, label?: string) => number
@@ -19,15 +22,20 @@ export async function createNetworkFolder(prefix: string): Promise<string> {
   return mkdtemp(join(cache, `${prefix}-`))
 }
 
-/** The nodes of a network with one channel, each in a `heddle node start` process whose output goes to `NODE.log`. */
+/**
+ * The nodes of a network with one channel, each in a `heddle node start` process whose output goes to `NODE.log`. A name such as `A+B` stands
+ * for a process that runs several nodes.
+ */
 export class NodeProcesses {
   readonly folder: string
   readonly orderers: readonly string[]
   readonly peers: readonly string[]
-  protected readonly config: string
+  readonly config: string
   protected readonly children = new Map<string, Child>()
   protected readonly operationsPorts = new Map<string, number>()
   private readonly node: string
+  private readonly exits: string[] = []
+  private readonly administrators: Network[] = []
 
   /** `node` is the Node program that runs the nodes and the commands. */
   constructor(folder: string, orderers: readonly string[], peers: readonly string[], node: string = process.execPath) {
@@ -41,7 +49,7 @@ export class NodeProcesses {
   async start(...names: readonly string[]): Promise<void> {
     const starting = names.map(async (name) => {
       const { heddle, config } = this.installationOf(name)
-      const args = ['node', 'start', '--node', name, '--config', config, '--json']
+      const args = ['node', 'start', ...name.split('+').flatMap((node) => ['--node', node]), '--config', config, '--json']
       const { execArgv = [], ...options } = this.optionsOf(name)
       const child = new Child(name, this.node, [...execArgv, heddle, ...args], { ...options, stderr: 'lines' })
       this.children.set(name, child)
@@ -51,10 +59,52 @@ export class NodeProcesses {
     await Promise.all(starting)
   }
 
-  /** Sends SIGKILL. */
+  /** Starts nodes without waiting for them, so that a kill can hit their recovery. A failed start is among the `unexpectedExits`. */
+  launch(...names: readonly string[]): void {
+    this.start(...names).catch(() => {})
+  }
+
+  /** Waits until the nodes report that they are ready. */
+  async ready(...names: readonly string[]): Promise<void> {
+    for (const name of names)
+      await eventually(`${name} is ready`, async () => {
+        assert.deepEqual(this.unexpectedExits, [])
+        const response = await fetch(`http://127.0.0.1:${this.operationsPorts.get(name)}/readyz`)
+        assert.equal(response.status, 200, await response.text())
+      })
+  }
+
+  /** Sends SIGKILL to those of the nodes that run. */
   async kill(...names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.children.get(name)?.kill()))
-    for (const name of names) this.children.delete(name)
+    await Promise.all(names.map((name) => this.end(name, 'SIGKILL')))
+  }
+
+  /** Sends SIGTERM. Fails unless the nodes exit cleanly, and no node has ever exited by itself. */
+  async stop(...names: readonly string[]): Promise<void> {
+    await Promise.all(names.map((name) => this.end(name, 'SIGTERM')))
+    assert.deepEqual(this.unexpectedExits, [])
+  }
+
+  /** A suspended node does not respond, but its connections stay open. */
+  suspend(...names: readonly string[]): void {
+    for (const name of names) this.children.get(name)!.signal('SIGSTOP')
+  }
+
+  resume(...names: readonly string[]): void {
+    for (const name of names) this.children.get(name)!.signal('SIGCONT')
+  }
+
+  /** Describes each process that has exited by itself, or has not stopped cleanly. */
+  get unexpectedExits(): string[] {
+    return [...this.exits, ...[...this.children.values()].flatMap((child) => (child.isRunning ? [] : child.describeExit()))]
+  }
+
+  /** Connects as the administrators and clients of all organizations. The connection ends with the network at the latest. */
+  async administer(): Promise<Network> {
+    const config = await loadConfigFile(this.config)
+    const administrator = await startNetwork({ ...config, log: { ...config.log, level: 'silent' } }, { only: [] })
+    this.administrators.push(administrator)
+    return administrator
   }
 
   /** Runs a `heddle` command with `--json`, and returns its result. */
@@ -75,6 +125,14 @@ export class NodeProcesses {
     return (await this.scrape(name))(metric, label)
   }
 
+  /** Waits until one of some running orderers leads, and returns its name. */
+  leader(ordering: string, among = this.orderers): Promise<string> {
+    return eventually(`one of ${among.join(', ')} leads`, async () => {
+      for (const name of among) if ((await this.metric(name, `heddle_${ordering}_is_leader`)) === 1) return name
+      return false
+    })
+  }
+
   /** Waits until some peers, by default the running ones, have committed all blocks that were ordered, and returns their number. */
   async settled(peers = this.peers.filter((peer) => this.children.has(peer))): Promise<number> {
     const height = await eventually('the orderers report their height', async () => {
@@ -86,8 +144,24 @@ export class NodeProcesses {
   }
 
   async close(keep: boolean): Promise<void> {
+    for (const administrator of this.administrators.splice(0)) await administrator.stop()
     await this.kill(...this.children.keys())
     if (!keep) await rm(this.folder, { recursive: true, force: true })
+  }
+
+  /** Writes the configuration, and creates the identities and the folders of its nodes. */
+  protected async define(definition: object): Promise<void> {
+    await writeFile(this.config, JSON.stringify({ storage: { folder: './data' }, ...definition }))
+    const config = await loadConfigFile(this.config)
+    await prepareNetwork({ ...config, log: { ...config.log, level: 'silent' } })
+  }
+
+  /** Deploys the chaincodes of the configuration, and returns the connection that did so. */
+  protected async deployChaincodes(): Promise<Network> {
+    const administrator = await this.administer()
+    await eventually('the chaincode is deployed', () => administrator.deploy())
+    await this.settled()
+    return administrator
   }
 
   /** Chooses free ports, and returns the `nodes` and `services` of the configuration. */
@@ -109,5 +183,14 @@ export class NodeProcesses {
 
   protected optionsOf(_name: string): NodeOptions {
     return {}
+  }
+
+  private async end(name: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const child = this.children.get(name)
+    if (child === undefined) return
+    this.children.delete(name)
+    const wasRunning = child.isRunning
+    const status = await child.stop(signal, STOP_TIMEOUT_MS)
+    if (!wasRunning || status !== (signal === 'SIGTERM' ? 0 : signal)) this.exits.push(child.describeExit())
   }
 }

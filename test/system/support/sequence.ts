@@ -12,14 +12,14 @@ export type StepBody = () => Promise<string | undefined> | Promise<void>
  * Returns a function that registers tests which each build on the state that the earlier ones left. A step that is selected alone, as
  * with `-t`, first runs the steps before it. After a step has failed, the later ones are skipped.
  */
-export function sequence(): (title: string, body: StepBody) => void {
+export function sequence(timeoutMs = STEP_TIMEOUT_MS): (title: string, body: StepBody) => void {
   const steps: (() => Promise<unknown>)[] = []
   let failed: string | undefined
   return (title, body) => {
     const earlier = [...steps]
     const run = once(async () => {
       try {
-        return await within<unknown>(STEP_TIMEOUT_MS, body(), `the step "${title}"`)
+        return await within<unknown>(timeoutMs, body(), `the step "${title}"`)
       } catch (error) {
         failed = title
         throw error

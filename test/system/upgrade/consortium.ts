@@ -1,11 +1,9 @@
-import assert from 'node:assert/strict'
 import { cp, mkdir, mkdtemp, readFile, symlink, unlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { root } from '../../source-tree.ts'
-import { eventually } from '../support/eventually.ts'
 import { builtLastRelease } from '../support/last-release.ts'
 import { NodeProcesses } from '../support/node-processes.ts'
 import { freePortRange } from '../support/ports.ts'
@@ -16,7 +14,6 @@ export const ORGANIZATIONS = [...MEMBERS, 'Notary']
 export const COLLECTIONS: Record<string, readonly string[]> = { everyone: MEMBERS, traders: ['Buyer', 'Seller'] }
 /** `org init` takes three for an orderer and two for a peer. */
 const PORTS_PER_ORGANIZATION = 5
-const STOP_TIMEOUT_MS = 120_000
 const HEDDLE = 'node_modules/@heddle/cli/dist/main.js'
 
 const CHAINCODES = {
@@ -98,33 +95,10 @@ export class UpgradingConsortium extends NodeProcesses {
 
   /** Stops a node, installs this checkout in the place of the last release, and starts the node on its data as it is. */
   async upgrade(node: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    await this.stop(node, signal)
+    await (signal === 'SIGTERM' ? this.stop(node) : this.kill(node))
     await unlink(this.path(node, 'node_modules'))
     await symlink(join(root, 'node_modules'), this.path(node, 'node_modules'), 'junction')
     await this.start(node)
-  }
-
-  /** Fails if the node had already ended by itself, or does not stop cleanly on SIGTERM. */
-  async stop(node: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const child = this.children.get(node)!
-    assert.ok(child.isRunning, child.describeExit())
-    assert.equal(await child.stop(signal, STOP_TIMEOUT_MS), signal === 'SIGTERM' ? 0 : signal, child.describeExit())
-    this.children.delete(node)
-  }
-
-  async ready(...nodes: readonly string[]): Promise<void> {
-    for (const node of nodes)
-      await eventually(`${node} is ready`, async () => {
-        const response = await fetch(`http://127.0.0.1:${this.operationsPorts.get(node)}/readyz`)
-        assert.equal(response.status, 200, await response.text())
-      })
-  }
-
-  leader(among = this.orderers): Promise<string> {
-    return eventually(`one of ${among.join(', ')} leads`, async () => {
-      for (const name of among) if ((await this.metric(name, `heddle_${this.ordering}_is_leader`)) === 1) return name
-      return false
-    })
   }
 
   protected override installationOf(name: string): { heddle: string; config: string } {

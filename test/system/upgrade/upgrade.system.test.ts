@@ -7,7 +7,7 @@ import { BlockMetadataIndex } from '@heddle/api/model'
 import type { VerifyReport } from '@heddle/sdk/admin'
 import { beforeAll, describe, expect } from 'vitest'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'
-import { Load } from '../consortium/load.ts'
+import { CommandLoad } from '../consortium/command-load.ts'
 import { eventually } from '../support/eventually.ts'
 import { builtLastRelease, LAST_RELEASE } from '../support/last-release.ts'
 import { sequence } from '../support/sequence.ts'
@@ -24,7 +24,7 @@ beforeAll(() => void builtLastRelease())
 
 describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${LAST_RELEASE.version} under load`, (ordering) => {
   let consortium: UpgradingConsortium
-  const load = new Load((channel, key, signal) => {
+  const load = new CommandLoad((channel, key, signal) => {
     const options = { arguments: [collectionOf(key), key], transient: { secret: secretOf(key) }, signal }
     return channel.contract('vault').newProposal('put', options)
   }, LOOPS_PER_CLIENT)
@@ -47,7 +47,7 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
   }
 
   async function killAndRestart(name: string): Promise<void> {
-    await consortium.stop(name, 'SIGKILL')
+    await consortium.kill(name)
     await consortium.start(name)
   }
 
@@ -76,7 +76,7 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
   })
 
   step('the leader is killed, upgraded, and killed again right after its first start', async () => {
-    const leader = await consortium.leader()
+    const leader = await consortium.leader(ordering)
     await upgradeOrderer(leader, 'SIGKILL')
     await killAndRestart(leader)
     await recovered(leader)
@@ -91,7 +91,7 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
 
   step('the leader is killed while one orderer still runs the last release', async () => {
     // The BFT consenter of 0.4 takes no part in the others' rounds, so it may wrongly think that it leads.
-    const leader = await consortium.leader(ordering === 'bft' ? upgraded : consortium.orderers)
+    const leader = await consortium.leader(ordering, ordering === 'bft' ? upgraded : consortium.orderers)
     await killAndRestart(leader)
     await recovered(leader)
   })
@@ -100,8 +100,8 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     const last = nextOrderer()
     await upgradeOrderer(last, 'SIGTERM')
     await recovered(last)
-    const leader = await consortium.leader()
-    await consortium.stop(leader, 'SIGKILL')
+    const leader = await consortium.leader(ordering)
+    await consortium.kill(leader)
     await load.progress()
     await consortium.start(leader)
     await recovered(leader)
@@ -116,7 +116,7 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
 
   step('every peer has every acknowledged transaction once, with its state and its private data', async () => {
     // The last release has committed this one, so the nodes must recognize its ID from what that release has stored.
-    const repeated = load.acknowledged.find((key) => key.startsWith('BuyerMSP'))!
+    const repeated = load.acknowledged.keys().find((key) => key.startsWith('BuyerMSP'))!
     using buyer = await connectTo({ config: consortium.configOf(peerOf('Buyer')) })
     const commit = await buyer.gateway.newTransaction(load.submitted.get(repeated)!.getBytes()).submit()
     expect(await commit.getStatus()).toMatchObject({ successful: true })
@@ -124,13 +124,13 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     await load.stop()
     const height = await consortium.settled()
     for (const member of MEMBERS) await checkPeer(member, height)
-    return `${load.acknowledged.length} transactions were acknowledged and ${load.failures.length} calls failed, in ${height} blocks`
+    return `${load}, in ${height} blocks`
   })
 
   step('status finds no problem, and the ledgers of the stopped peers verify and are equal', async () => {
     const { peers, orderers } = consortium
     for (const peer of peers) await eventually(`status succeeds at ${peer}`, () => consortium.run(peer, 'status'))
-    for (const node of [...peers, ...orderers]) await consortium.stop(node, 'SIGTERM')
+    for (const node of [...peers, ...orderers]) await consortium.stop(node)
     const reports: VerifyReport[] = []
     for (const peer of peers) reports.push(JSON.parse(await consortium.run(peer, `verify data/nodes/${peer} --json`)))
     expect(reports[0]).toMatchObject({ verified: true, firstBlock: 0, commitHashEqual: true, stateEqual: true })

@@ -1,6 +1,9 @@
 import type { ChaincodeStub } from '@heddle/sdk'
 
-/** `get` takes a key. `put` takes a key and a value, emits the key as an event, and returns its transaction's ID. */
+/**
+ * `get` takes a key. `put` takes a key and a value, emits the key as an event, and returns its transaction's ID. It reads nothing, so nothing
+ * conflicts, and only its ID keeps a second copy from being valid.
+ */
 export default {
   async invoke(stub: ChaincodeStub): Promise<Uint8Array | undefined> {
     const { fcn, params } = stub.getFunctionAndParameters()
