@@ -10,7 +10,7 @@ import {
   keyedHashSigner,
 } from '../../../packages/testkit/src/ordering-conformance/keyed-hash-identity.ts'
 
-export const CHANNEL = 'orders'
+const CHANNEL = 'orders'
 
 export interface OrdererSetup {
   readonly name: string

@@ -82,9 +82,12 @@ for (const { ordering, orderers, isThorough, tags } of NETWORKS) {
 
   describe(`five processes on ${ordering}`, () => {
     const seed = suiteSeed()
-    it('the letter of credit completes while each of five processes is killed, and its ledgers verify and are equal', async (test) => {
-      test.skip(!isFull, 'it takes minutes, so it needs --full')
-      await test.annotate(await lettersUnderKills({ ordering, orderers }, ROUNDS.length, seed))
+    it('the letter of credit completes while each of five processes is killed, and its ledgers verify and are equal', async ({
+      annotate,
+      skip,
+    }) => {
+      skip(!isFull, 'it takes minutes, so it needs --full')
+      await annotate(await lettersUnderKills({ ordering, orderers }, ROUNDS.length, seed))
     })
   })
 }
