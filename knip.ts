@@ -30,7 +30,7 @@ export default {
         'charts/heddle/files/rollout.mjs',
         'scripts/{create,nightly,stage-release,*-docs}.ts',
         'scripts/{bundle,image}/main.ts',
-        'test/system/{histories,support/killing}/chaincode.ts',
+        'test/system/histories/chaincode.ts',
         'test/system/fabric/{chaincode-server,lots}.ts',
         'test/system/flood/main.ts',
         'test/system/slow-links/transport.ts',

@@ -9,10 +9,10 @@ import { parseArgs } from 'node:util'
 import { seededRandom } from '@heddle/sdk'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
 import { DEFAULTS } from '../../packages/consensus-raft/src/options.ts'
-import { planCluster } from '../../test/system/raft/cluster-plan.ts'
-import { OrdererCluster } from '../../test/system/raft/orderer-cluster.ts'
+import { planCluster } from './cluster-plan.ts'
 import { failoverGap } from './failover-simulation.ts'
 import { envelopeFactory } from './load.ts'
+import { OrdererCluster } from './orderer-cluster.ts'
 
 const { values } = parseArgs({
   options: {

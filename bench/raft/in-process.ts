@@ -1,8 +1,8 @@
 import { X509IdentityProvider } from '@heddle/identity-x509'
 import { serializeIdentity } from '@heddle/sdk'
 import { createSignaturePool, InProcessHub } from '@heddle/sdk/testing'
-import type { ClusterPlan } from '../../test/system/raft/cluster-plan.ts'
-import { type OrderingNode, startOrderingNode } from '../../test/system/raft/ordering-node.ts'
+import type { ClusterPlan } from './cluster-plan.ts'
+import { type OrderingNode, startOrderingNode } from './ordering-node.ts'
 
 /** Runs the orderers of a plan in this process, each with its own disk. */
 export async function inProcess(plan: ClusterPlan, folder: string) {

@@ -2,7 +2,7 @@ import { createPrivateKey, createSign, randomBytes } from 'node:crypto'
 import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 import { serializeIdentity } from '@heddle/sdk'
 import { percentile } from '@heddle/testkit/benchmark'
-import { CHANNEL, type Credentials } from '../../test/system/raft/cluster-plan.ts'
+import { CHANNEL, type Credentials } from './cluster-plan.ts'
 
 /** Size of an envelope, and of a value stored in etcd. */
 export const ENVELOPE_BYTES = 1024

@@ -10,11 +10,11 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { fileDisk } from '@heddle/sdk/testing'
 import { type BenchmarkRow, percentile, row } from '@heddle/testkit/benchmark'
-import { type ClusterPlan, planCluster } from '../../test/system/raft/cluster-plan.ts'
-import { OrdererCluster } from '../../test/system/raft/orderer-cluster.ts'
+import { type ClusterPlan, planCluster } from './cluster-plan.ts'
 import { EtcdCluster, findEtcd, putRequest } from './etcd.ts'
 import { inProcess } from './in-process.ts'
 import { best, closedLoop, ENVELOPE_BYTES, envelopeFactory, type Measured } from './load.ts'
+import { OrdererCluster } from './orderer-cluster.ts'
 
 type Log = (line: string) => void
 

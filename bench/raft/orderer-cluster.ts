@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import type { Transport } from '@heddle/api/transport'
 import { Broadcaster } from '@heddle/sdk/testing'
-import { Child } from '../../../packages/testkit/src/child.ts'
+import { Child } from '../../packages/testkit/src/child.ts'
 import { CHANNEL, type ClusterPlan, type OrdererConfig, PORT_ROUTE } from './cluster-plan.ts'
 import { connect } from './connect.ts'
 

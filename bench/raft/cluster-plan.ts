@@ -4,7 +4,7 @@ import { serializeIdentity, systemClock } from '@heddle/sdk'
 import { mspConfig } from '@heddle/sdk/admin'
 import { genesisBlock } from '@heddle/sdk/testing'
 import { freePorts } from '@heddle/testkit'
-import raft, { type RaftOptions } from '../../../packages/consensus-raft/src/index.ts'
+import raft, { type RaftOptions } from '../../packages/consensus-raft/src/index.ts'
 
 export const CHANNEL = 'main'
 const ORDERER_MSP = 'OrdererMSP'

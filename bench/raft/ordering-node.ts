@@ -9,7 +9,7 @@ import type { Ordered, OrderingService, Submission } from '@heddle/consensus-kit
 import { serializeIdentity, systemClock } from '@heddle/sdk'
 import { BlockFileStore, fileDisk, type OrderingHost, openOrdererChannel } from '@heddle/sdk/testing'
 import { writeBehindDisk } from '@heddle/testkit'
-import raft from '../../../packages/consensus-raft/src/index.ts'
+import raft from '../../packages/consensus-raft/src/index.ts'
 import { CHANNEL, type OrdererConfig } from './cluster-plan.ts'
 
 /** An ordering node as core runs it, with a real disk, block store, host and plugin. */
