@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { scenarioNames } from '../packages/testkit/sim/scenarios.ts'
 import { subjectNames } from '../packages/testkit/sim/subjects.ts'
 import { root } from '../test/source-tree.ts'
-import { builtLastRelease } from '../test/system/support/last-release.ts'
+import { builtRelease } from '../test/system/support/last-release.ts'
 
 /** No check uses more, so two runs share no seed. */
 const SEEDS_PER_RUN = 10_000
@@ -26,7 +26,7 @@ const each = (names: readonly string[], checkOf: (name: string) => Check): Recor
   Object.fromEntries(names.map((name) => [name, checkOf(name)]))
 
 const CHECKS: Record<string, Check> = {
-  benchmark: () => `npm run bench -- cost --against ${relative(root, builtLastRelease())} --limit 1.03`,
+  benchmark: () => `npm run bench -- cost --against ${relative(root, builtRelease())} --limit 1.03`,
   ...each(
     subjectNames(),
     (name) => (seed) => `npm run sim -- --plugin ${name} --seeds ${range(seed, 1_000)} --html ${FINDINGS}/${name}.html`,

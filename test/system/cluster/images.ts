@@ -3,7 +3,7 @@ import { appendFileSync, cpSync, existsSync, globSync, mkdirSync, readFileSync, 
 import { join, resolve } from 'node:path'
 import { exec } from '../../../scripts/image/engines.ts'
 import { cachedInstallation, cacheFolder } from '../support/install.ts'
-import { checkOutLastRelease, LAST_RELEASE } from '../support/last-release.ts'
+import { checkOutRelease, LAST_RELEASE } from '../support/last-release.ts'
 import { BASE_IMAGE, importBaseImage } from './base-image.ts'
 import { startDockerEngine } from './docker-engine.ts'
 import { requireIsolation } from './isolated-host.ts'
@@ -32,7 +32,7 @@ export async function currentImage(checkout = REPOSITORY): Promise<Image> {
 
 /** Returns the image of the last release. Building it needs that commit, which a shallow clone lacks. */
 export function previousImage(): Promise<Image> {
-  return cachedImage(`${LAST_RELEASE.version}-${LAST_RELEASE.commit.slice(0, 8)}`, checkOutLastRelease)
+  return cachedImage(`${LAST_RELEASE.version}-${LAST_RELEASE.commit.slice(0, 8)}`, checkOutRelease)
 }
 
 const archiveOf = (tag: string): string => join(cacheFolder(), `image-${process.versions.node}-${tag}.tar`)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { root } from '../../source-tree.ts'
-import { builtLastRelease } from '../support/last-release.ts'
+import { builtRelease, type Release } from '../support/last-release.ts'
 import { NodeProcesses } from '../support/node-processes.ts'
 import { freePortRange } from '../support/ports.ts'
 
@@ -33,7 +33,7 @@ export const peerOf = (organization: string): string => `peer0.${organization.to
 export const ordererOf = (organization: string): string => `orderer0.${organization.toLowerCase()}`
 
 /**
- * A consortium that the last release has founded. Each node has a folder of its own, as on its own machine, whose `node_modules` is a link to
+ * A consortium that an earlier release has founded. Each node has a folder of its own, as on its own machine, whose `node_modules` is a link to
  * that of one release. The folders are outside the repository, so that a node can load no package of the other release.
  */
 export class UpgradingConsortium extends NodeProcesses {
@@ -48,9 +48,9 @@ export class UpgradingConsortium extends NodeProcesses {
     return new UpgradingConsortium(await mkdtemp(join(tmpdir(), 'heddle-upgrade-')), ordering)
   }
 
-  /** Follows docs/guides/deploy-a-consortium.md up to the deployment of the chaincode, with the commands of the last release. */
-  async found(): Promise<void> {
-    const release = builtLastRelease()
+  /** Follows docs/guides/deploy-a-consortium.md up to the deployment of the chaincode, with the commands of a release. */
+  async found(founding: Release): Promise<void> {
+    const release = builtRelease(founding)
     const nodes = [...this.orderers, ...this.peers]
     const firstPort = await freePortRange(ORGANIZATIONS.length * PORTS_PER_ORGANIZATION + nodes.length)
     await writeFile(join(this.folder, 'package.json'), '{ "type": "module" }')
@@ -96,9 +96,21 @@ export class UpgradingConsortium extends NodeProcesses {
   /** Stops a node, installs this checkout in the place of the last release, and starts the node on its data as it is. */
   async upgrade(node: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     await (signal === 'SIGTERM' ? this.stop(node) : this.kill(node))
+    await this.install(node)
+    await this.start(node)
+  }
+
+  /** Like `upgrade`, for all nodes at once. */
+  async upgradeAll(): Promise<void> {
+    const nodes = [...this.peers, ...this.orderers]
+    for (const node of nodes) await this.stop(node)
+    for (const node of nodes) await this.install(node)
+    await this.start(...nodes)
+  }
+
+  private async install(node: string): Promise<void> {
     await unlink(this.path(node, 'node_modules'))
     await symlink(join(root, 'node_modules'), this.path(node, 'node_modules'), 'junction')
-    await this.start(node)
   }
 
   protected override installationOf(name: string): { heddle: string; config: string } {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { beforeAll, expect, it, onTestFinished } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { root } from '../../source-tree.ts'
-import { builtLastRelease } from '../support/last-release.ts'
+import { builtRelease } from '../support/last-release.ts'
 
 /** Writes a record, and prints its stored JSON and whether another price matches. */
 const PROGRAM = `
@@ -41,7 +41,7 @@ console.log(JSON.stringify([JSON.parse(await evaluate.stored()), await evaluate.
 await network.stop()
 `
 
-beforeAll(() => void builtLastRelease())
+beforeAll(() => void builtRelease())
 
 it('private records get salts with the next deployment, and not with an upgrade of the peers', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-salts-'))
@@ -53,7 +53,7 @@ it('private records get salts with the next deployment, and not with an upgrade 
     return JSON.parse(await Child.node('the program', join(folder, 'program.mjs'), [`${sequence}`], { cwd: folder }).output())
   }
   const record = { item: 'tea', cents: 5 }
-  expect(await run(builtLastRelease(), 1)).toEqual([record, false])
+  expect(await run(builtRelease(), 1)).toEqual([record, false])
   expect(await run(root, 1)).toEqual([record, false])
   const salted = [{ ...record, $salt: expect.any(String) }, 'InvalidDisclosure']
   expect(await run(root, 2)).toEqual(salted)

@@ -1,5 +1,5 @@
 // Upgrades a consortium from the last release as docs/guides/change-a-network.md#upgrade-heddle says, while clients submit transactions and
-// nodes are killed.
+// nodes are killed. From an earlier release, all nodes are upgraded at once.
 // @module-tag extended
 
 import { TxValidationCode } from '@heddle/api/ledger'
@@ -9,7 +9,7 @@ import { beforeAll, describe, expect } from 'vitest'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'
 import { CommandLoad } from '../consortium/command-load.ts'
 import { eventually } from '../support/eventually.ts'
-import { builtLastRelease, LAST_RELEASE } from '../support/last-release.ts'
+import { builtRelease, EARLIER_RELEASES, LAST_RELEASE } from '../support/last-release.ts'
 import { sequence } from '../support/sequence.ts'
 import { keepsFolders } from '../support/settings.ts'
 import { COLLECTIONS, MEMBERS, peerOf, UpgradingConsortium } from './consortium.ts'
@@ -19,10 +19,11 @@ const LOOPS_PER_CLIENT = 4
 const collectionOf = (key: string): string => (key.startsWith('BuyerMSP') ? 'traders' : 'everyone')
 const secretOf = (key: string): string => `the secret of ${key}`
 
-// A hook has more time than a step, and the first build installs packages.
-beforeAll(() => void builtLastRelease())
+const UPGRADES = [LAST_RELEASE, ...EARLIER_RELEASES].flatMap((release) =>
+  (['raft', 'bft'] as const).map((ordering) => [ordering, release.version, release] as const),
+)
 
-describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${LAST_RELEASE.version} under load`, (ordering) => {
+describe.each(UPGRADES)('a consortium on %s is upgraded from %s under load', (ordering, _, release) => {
   let consortium: UpgradingConsortium
   const load = new CommandLoad((channel, key, signal) => {
     const options = { arguments: [collectionOf(key), key], transient: { secret: secretOf(key) }, signal }
@@ -33,6 +34,8 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
   const nextOrderer = (): string => consortium.orderers.find((name) => !upgraded.includes(name))!
 
   beforeAll(async () => {
+    // A hook has more time than a step, and the first build installs packages.
+    builtRelease(release)
     consortium = await UpgradingConsortium.create(ordering)
     return async () => {
       await consortium.close(keepsFolders)
@@ -57,62 +60,19 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     await load.progress()
   }
 
-  step('the last release founds the channel and commits', async () => {
-    await consortium.found()
+  step('that release founds the channel and commits', async () => {
+    await consortium.found(release)
     // The changelog asks for clients to be upgraded first, so these are of this checkout.
     for (const peer of consortium.peers) await load.start(consortium.configOf(peer))
     await load.progress()
   })
 
-  step('a peer is upgraded, and killed right after its first start', async () => {
-    await consortium.upgrade(peerOf('Buyer'), 'SIGTERM')
-    await killAndRestart(peerOf('Buyer'))
-    await recovered(peerOf('Buyer'))
-  })
-
-  step('a peer of the last release is killed, and catches up beside the upgraded one', async () => {
-    await killAndRestart(peerOf('Seller'))
-    await recovered(peerOf('Seller'))
-  })
-
-  step('the leader is killed, upgraded, and killed again right after its first start', async () => {
-    const leader = await consortium.leader(ordering)
-    await upgradeOrderer(leader, 'SIGKILL')
-    await killAndRestart(leader)
-    await recovered(leader)
-  })
-
-  step('two more orderers are upgraded, the second after a kill', async () => {
-    await upgradeOrderer(nextOrderer(), 'SIGTERM')
-    if (ordering !== 'bft') await recovered(...upgraded)
-    await upgradeOrderer(nextOrderer(), 'SIGKILL')
-    await recovered(...upgraded)
-  })
-
-  step('the leader is killed while one orderer still runs the last release', async () => {
-    // The BFT consenter of 0.4 takes no part in the others' rounds, so it may wrongly think that it leads.
-    const leader = await consortium.leader(ordering, ordering === 'bft' ? upgraded : consortium.orderers)
-    await killAndRestart(leader)
-    await recovered(leader)
-  })
-
-  step('the last orderer is upgraded, and the quorum needs it while the leader is down', async () => {
-    const last = nextOrderer()
-    await upgradeOrderer(last, 'SIGTERM')
-    await recovered(last)
-    const leader = await consortium.leader(ordering)
-    await consortium.kill(leader)
-    await load.progress()
-    await consortium.start(leader)
-    await recovered(leader)
-  })
-
-  step('the other peers are upgraded, the first after a kill', async () => {
-    await consortium.upgrade(peerOf('Seller'), 'SIGKILL')
-    await recovered(peerOf('Seller'))
-    await consortium.upgrade(peerOf('Bank'), 'SIGTERM')
-    await recovered(peerOf('Bank'))
-  })
+  if (release === LAST_RELEASE) rollingUpgrade()
+  else
+    step('all nodes stop, and start with this checkout', async () => {
+      await consortium.upgradeAll()
+      await recovered(...consortium.orderers, ...consortium.peers)
+    })
 
   step('every peer has every acknowledged transaction once, with its state and its private data', async () => {
     // The last release has committed this one, so the nodes must recognize its ID from what that release has stored.
@@ -136,6 +96,57 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     expect(reports[0]).toMatchObject({ verified: true, firstBlock: 0, commitHashEqual: true, stateEqual: true })
     for (const report of reports) expect(report).toEqual(reports[0])
   })
+
+  function rollingUpgrade(): void {
+    step('a peer is upgraded, and killed right after its first start', async () => {
+      await consortium.upgrade(peerOf('Buyer'), 'SIGTERM')
+      await killAndRestart(peerOf('Buyer'))
+      await recovered(peerOf('Buyer'))
+    })
+
+    step('a peer of the last release is killed, and catches up beside the upgraded one', async () => {
+      await killAndRestart(peerOf('Seller'))
+      await recovered(peerOf('Seller'))
+    })
+
+    step('the leader is killed, upgraded, and killed again right after its first start', async () => {
+      const leader = await consortium.leader(ordering)
+      await upgradeOrderer(leader, 'SIGKILL')
+      await killAndRestart(leader)
+      await recovered(leader)
+    })
+
+    step('two more orderers are upgraded, the second after a kill', async () => {
+      await upgradeOrderer(nextOrderer(), 'SIGTERM')
+      await recovered(...upgraded)
+      await upgradeOrderer(nextOrderer(), 'SIGKILL')
+      await recovered(...upgraded)
+    })
+
+    step('the leader is killed while one orderer still runs the last release', async () => {
+      const leader = await consortium.leader(ordering)
+      await killAndRestart(leader)
+      await recovered(leader)
+    })
+
+    step('the last orderer is upgraded, and the quorum needs it while the leader is down', async () => {
+      const last = nextOrderer()
+      await upgradeOrderer(last, 'SIGTERM')
+      await recovered(last)
+      const leader = await consortium.leader(ordering)
+      await consortium.kill(leader)
+      await load.progress()
+      await consortium.start(leader)
+      await recovered(leader)
+    })
+
+    step('the other peers are upgraded, the first after a kill', async () => {
+      await consortium.upgrade(peerOf('Seller'), 'SIGKILL')
+      await recovered(peerOf('Seller'))
+      await consortium.upgrade(peerOf('Bank'), 'SIGTERM')
+      await recovered(peerOf('Bank'))
+    })
+  }
 
   async function checkPeer(member: string, height: number): Promise<void> {
     const peer = peerOf(member)
