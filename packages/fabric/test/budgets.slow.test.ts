@@ -12,7 +12,7 @@ import {
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { hostOf, signedEnvelope } from '@heddle/sdk/host'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 const PROPOSE = '/protos.Endorser/ProcessProposal'
 const ENDORSEMENTS = 4
@@ -50,8 +50,8 @@ function clientOf(organization: string) {
 }
 
 /** A connection that reads a response only on demand. */
-function connection(node = 'peer0.org1') {
-  const session = connect(`http://${services.address(node)}`).on('error', () => {})
+function connection(node = 'peer0.org1', server = services) {
+  const session = connect(`http://${server.address(node)}`).on('error', () => {})
   sessions.push(session)
   /** Sends a message, except for its last `withheld` bytes. */
   const open = (path: string, message: Uint8Array, withheld = 0) => {
@@ -166,14 +166,17 @@ describe('a gRPC server', () => {
       ),
     )
     const from = network.channel('main').height
-    const stream = connection('orderer0.orderer').session.request({
+    // With the small memory of the shared server, a slow machine would refuse the stream before it has identified the sender.
+    const roomy = await serveFabric(network)
+    onTestFinished(() => roomy.stop())
+    const stream = connection('orderer0.orderer', roomy).session.request({
       ':method': 'POST',
       ':path': '/orderer.AtomicBroadcast/Broadcast',
       'content-type': 'application/grpc',
     })
     for (const envelope of envelopes)
       stream.write(Buffer.concat([Uint8Array.of(0, 0, 0, envelope.length >> 8, envelope.length), envelope]))
-    await stream.end().toArray()
+    expect(await stream.end().toArray()).not.toEqual([])
     const ordered: Uint8Array[] = []
     for await (const { data } of network.channel('main').blocks(from, new AbortController().signal))
       if (ordered.push(...data) >= envelopes.length) break

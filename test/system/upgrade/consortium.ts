@@ -10,7 +10,7 @@ import { freePortRange } from '../support/ports.ts'
 
 /** Each has a peer and an orderer. Notary has the fourth orderer. */
 export const MEMBERS = ['Buyer', 'Seller', 'Bank'] as const
-export const ORGANIZATIONS = [...MEMBERS, 'Notary']
+const ORGANIZATIONS = [...MEMBERS, 'Notary']
 export const COLLECTIONS: Record<string, readonly string[]> = { everyone: MEMBERS, traders: ['Buyer', 'Seller'] }
 /** `org init` takes three for an orderer and two for a peer. */
 const PORTS_PER_ORGANIZATION = 5
@@ -30,7 +30,7 @@ const CHAINCODES = {
 }
 
 export const peerOf = (organization: string): string => `peer0.${organization.toLowerCase()}`
-export const ordererOf = (organization: string): string => `orderer0.${organization.toLowerCase()}`
+const ordererOf = (organization: string): string => `orderer0.${organization.toLowerCase()}`
 
 /**
  * A consortium that an earlier release has founded. Each node has a folder of its own, as on its own machine, whose `node_modules` is a link to
