@@ -20,7 +20,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 360 || 150 }}
+    timeout-minutes: ${{ inputs.full && 360 || github.event_name == 'pull_request' && 90 || 240 }}
     # The tests install Debian packages, create network namespaces and switch users, so they run as root.
     container:
       image: node:24-bookworm

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { expect, test } from 'vitest'
 import { isFull } from '../system/support/settings.ts'
 import { dataFolder, expectIntact, Load, SETUPS, type SetupName, typeOf } from './migration.fixture.ts'
@@ -33,7 +35,7 @@ test.each(pairs)('migrates from %s to %s under load, restarts, and migrates back
   await expectIntact(await start(SETUPS[from]), keys)
 })
 
-test('returns to each plugin without a restart', { tags: 'extended' }, async () => {
+test('returns to each plugin without a restart', async () => {
   const network = await dataFolder()(SETUPS.solo)
   const load = new Load(network)
   for (const name of [...names, ...names, 'solo' as const].slice(1)) {

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { orderingConformance } from '@heddle/testkit'
 import { describe, it } from 'vitest'
 import tendermint from '../src/index.ts'

@@ -1,4 +1,6 @@
 // What the simulator and the host catch in protocols of which they know nothing.
+// @module-tag extended
+
 import process from 'node:process'
 import { type QuorumHost, quorumWire } from '@heddle/consensus-kit/quorum'
 import { type OrderingSubject, planOf, simulate, type Violation } from '@heddle/testkit/simulator'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { execFile } from 'node:child_process'
 import { generateKeyPairSync, verify, X509Certificate } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { request as httpsRequest } from 'node:https'

@@ -1,8 +1,10 @@
+// @module-tag extended
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ChaincodeActionPayload, Payload, PreparedTransaction, SerializedIdentity, Transaction } from '@heddle/api/model'
-import { type ManualClock } from '@heddle/api/utilities'
+import type { ManualClock } from '@heddle/api/utilities'
 import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import {
   createNetwork,

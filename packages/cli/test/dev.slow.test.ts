@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { spawn } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
 import { readdir, readFile, writeFile } from 'node:fs/promises'

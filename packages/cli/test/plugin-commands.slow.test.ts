@@ -1,4 +1,6 @@
 // `npm run test:system -- packages` installs and tests the generated packages, and replays a failing seed.
+// @module-tag extended
+
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -60,7 +62,7 @@ describe('heddle plugin simulate', () => {
   const opaque = JSON.stringify({ name: 'opaque', provides: 'ordering', api: 1, capabilities })
   writeFileSync(join(folder, 'opaque.mjs'), `export default { ...${opaque}, create() {} }`)
 
-  it('plays Byzantine nodes against a plugin that declares that fault model', { tags: 'extended' }, async () => {
+  it('plays Byzantine nodes against a plugin that declares that fault model', async () => {
     const { stdout, stderr } = await plugin('simulate', '@heddle/consensus-bft', '--seeds', '0..2', '--jobs', '1', '--json')
     expect(stderr).toContain('with Byzantine nodes')
     const { seeds, violations, counts, neverFired } = JSON.parse(stdout)

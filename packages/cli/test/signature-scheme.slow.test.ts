@@ -1,4 +1,5 @@
 // The tools, on a network whose signatures the built-in identity plugin rejects.
+// @module-tag extended
 
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import process from 'node:process'

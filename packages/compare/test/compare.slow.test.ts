@@ -1,4 +1,6 @@
 // It uses the built package, because a thread cannot run the source of core.
+// @module-tag extended
+
 import { describe, expect, it } from 'vitest'
 import { type CompareOptions, compare, formatPage, formatTables } from '../dist/index.js'
 import { HOSTILE } from './broken.fixture.ts'
@@ -38,9 +40,7 @@ it('compares the options of one plugin, and gives the same figures for the same 
   expect(other).not.toEqual(first)
 })
 
-it('finds the capacity of an uplink, the load at which latency rises, and the growth of the work', {
-  tags: 'extended',
-}, async () => {
+it('finds the capacity of an uplink, the load at which latency rises, and the growth of the work', async () => {
   const [raft] = await run({
     plugins: ['raft'],
     nodes: [3, 5],

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { Config } from '@heddle/api/model'
 import { ByteWriter } from '@heddle/api/utilities'
 import { type Experiment, measure, type World } from '@heddle/testkit/simulator'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { seededRandom, silentLogger } from '@heddle/api/utilities'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { setBatchSize } from '@heddle/sdk/testing'
 import { type Experiment, type Measurement, measure, type SimNode, type World } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import sandbox from '@heddle/chaincode-sandbox'
 import { createNetwork } from '@heddle/sdk'
 import { it } from 'vitest'

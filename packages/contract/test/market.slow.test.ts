@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import sandbox from '@heddle/chaincode-sandbox'
 import { contractReference, defineContract } from '@heddle/contract'
 import { createNetwork } from '@heddle/sdk'

@@ -338,7 +338,10 @@ describe('any pair of tables', () => {
   /** The second table differs from the first in one or two ways, since most larger changes are refused. */
   const pairs = fc.tuple(shape, shape, fc.subarray(['key', 'isLowercased', 'isIndexed', 'type', 'presence'], { maxLength: 2 }))
 
-  it('is refused, or each read of the second agrees with a model of what the first has stored', { timeout: 0 }, async () => {
+  it('is refused, or each read of the second agrees with a model of what the first has stored', {
+    timeout: 0,
+    tags: 'extended',
+  }, async () => {
     const outcomes = { refused: 0, accepted: 0 }
     const property = fc.asyncProperty(pairs, async ([first, other, changed]) => {
       const pick = <T extends object>(from: T) =>

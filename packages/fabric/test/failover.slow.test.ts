@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
 import { connect } from '@heddle/client'

@@ -1,5 +1,7 @@
+// @module-tag extended
+
 import { once } from 'node:events'
-import { type ChannelClient } from '@heddle/client'
+import type { ChannelClient } from '@heddle/client'
 import { Status } from '@heddle/client/protocol'
 import { serveFabric } from '@heddle/fabric'
 import { type HeddleError, inMemoryCheckpointer } from '@heddle/sdk'

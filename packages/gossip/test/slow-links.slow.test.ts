@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { it } from 'vitest'
 import { freePorts } from '../../testkit/src/free-ports.ts'
 import { slowProxy, Uplink } from '../../transport-tcp/test/support/uplink.fixture.ts'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { describe, it } from 'vitest'
 import { systemClock } from '../../api/src/environment/clock.ts'
 import { processes } from '../../chaincode-node/src/runtimes/process/process-runtime.ts'

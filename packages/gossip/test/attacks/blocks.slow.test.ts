@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { Block } from '@heddle/api/ledger'
 import { afterEach, expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../../src/anti-entropy/pull-protocol.ts'

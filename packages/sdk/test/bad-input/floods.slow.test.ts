@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { finish } from '@heddle/api/internal/model/steps'
 import { EnvelopeView } from '@heddle/api/ledger'
 import {

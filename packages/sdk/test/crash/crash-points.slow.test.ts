@@ -1,4 +1,6 @@
-import { type Transaction } from '@heddle/client'
+// @module-tag extended
+
+import type { Transaction } from '@heddle/client'
 import { HeddleError, TxValidationCode } from '@heddle/sdk'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { CHANNEL, type Fault, MachineNetwork, ORDERER, PEERS, type Trap } from './crash-network.fixture.ts'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { Block } from '@heddle/api/ledger'
 import { MSPPrincipalClassification, SerializedIdentity } from '@heddle/api/model'
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'

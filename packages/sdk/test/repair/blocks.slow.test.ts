@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { readFile, rm, stat, truncate } from 'node:fs/promises'
 import { Block, TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'

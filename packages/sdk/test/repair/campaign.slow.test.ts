@@ -1,5 +1,6 @@
 // HEDDLE_SEED is the first seed, and `--full` runs more seeds with more rounds. A seed repeats the choices of a run, but not its timing, on
 // which the files depend. HEDDLE_TEST_LOG shows each damage and the nodes' warnings.
+// @module-tag extended
 
 import { randomInt } from 'node:crypto'
 import { expect, it, onTestFinished } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { randomUUID } from 'node:crypto'
 import { readFile, rm, stat, symlink } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { BlockMetadataIndex, HashedRWSet } from '@heddle/api/model'
 import { OrderingHost } from '@heddle/core/internal/order/ordering-host'

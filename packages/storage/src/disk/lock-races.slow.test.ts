@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtemp, open, readdir, rm, writeFile } from 'node:fs/promises'

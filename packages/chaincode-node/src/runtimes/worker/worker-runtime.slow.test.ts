@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

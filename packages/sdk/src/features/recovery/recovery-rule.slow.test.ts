@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { isDeepStrictEqual } from 'node:util'
