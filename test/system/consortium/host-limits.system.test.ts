@@ -1,4 +1,5 @@
 // Two organizations commit transactions on an ordinary host: 1,024 open files, a client that leaks connections, and logs that nothing reads.
+// @module-tag extended
 
 import assert from 'node:assert/strict'
 import { closeSync, constants, openSync, readSync } from 'node:fs'

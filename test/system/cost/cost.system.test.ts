@@ -1,4 +1,6 @@
 // `npm run fuzz -- cost` runs the search for any length of time.
+// @module-tag extended
+
 import { describe, expect, it } from 'vitest'
 import { MUTANTS, STATE_MUTANTS } from '../../../packages/sdk/test/fuzz/cost/mutants.ts'
 import { BEGINNINGS } from '../../../packages/sdk/test/fuzz/cost/ordinary.ts'
@@ -43,7 +45,7 @@ describe('the work of a request is bounded by its cost', { timeout: 0 }, () => {
 
   // The short form has a seed with which the sweep meets the fault early.
   for (const mutant of STATE_MUTANTS.filter(({ steps }) => isFull || steps[0] === 'protect'))
-    it(`the search finds a sequence if ${mutant.name}`, { tags: 'extended' }, async () => {
+    it(`the search finds a sequence if ${mutant.name}`, async () => {
       const { violations } = await search(1_800, mutant, '--only', mutant.steps[0]!, ...(isFull ? [] : ['--seed', '10']))
       expect(violations.map(({ step }) => step?.name)).toEqual([mutant.steps[1]])
     })

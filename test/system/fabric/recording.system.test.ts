@@ -1,3 +1,5 @@
+// @module-tag extended
+
 import { readFileSync } from 'node:fs'
 import { KVRWSet } from '@heddle/api/model'
 import { pkiIdOf, validateConfigBlock } from '@heddle/sdk/host'

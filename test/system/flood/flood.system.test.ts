@@ -1,4 +1,6 @@
 // `npm run fuzz -- flood` runs random floods for any length of time.
+// @module-tag extended
+
 import { afterAll, describe, expect, it } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
@@ -27,7 +29,7 @@ describe('a network with three Raft consenters', { timeout: 0 }, () => {
   const open = once(async () => (opened = await FloodNetwork.open(3)))
   afterAll(() => opened?.close(keepsFolders))
 
-  it('is reached by every attack in every role', { tags: 'extended' }, async () => {
+  it('is reached by every attack in every role', async () => {
     const network = await open()
     const probes = ROLES.map(async (role) => {
       for (const attack of ATTACKS)
@@ -42,9 +44,7 @@ describe('a network with three Raft consenters', { timeout: 0 }, () => {
       expect((await runFlood(await open(), mutant.flood, { minMs: 3000, maxMs: 20_000 })).violation).toBeUndefined()
     })
 
-  it('takes back a restarted consenter and revokes a key while an outsider floods it from the same address', {
-    tags: 'extended',
-  }, async () => {
+  it('takes back a restarted consenter and revokes a key while an outsider floods it from the same address', async () => {
     const network = await open()
     const [, restarted = '', stopped = ''] = network.orderers
     await using stolen = await network.connectAs('stolen')

@@ -1,4 +1,6 @@
 // Runs a network and a client on each supported major version of Node. All other tests use the lockfile's version.
+// @module-tag extended
+
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'

@@ -1,4 +1,5 @@
 // Tests what users will do after publication, against a local registry.
+// @module-tag extended
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

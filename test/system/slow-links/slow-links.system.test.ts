@@ -1,4 +1,6 @@
 // Rates and changes of leader depend on the machine, so they are only printed.
+// @module-tag extended
+
 import { afterAll, it } from 'vitest'
 import { isFull, keepsFolders } from '../support/settings.ts'
 import { proxyLinks } from './links.ts'
