@@ -42,10 +42,11 @@ export interface PeerLedgerDeps {
   readonly privateStore: PrivateDataStore
   readonly clock: Clock
   readonly logger: Logger
-  /** What stands in for the first blocks, on a peer that joined by a snapshot or pruned them. */
+  /** What stands in for the first blocks, on a peer that joined by a snapshot or pruned them. @internal */
   readonly base?: LedgerBase | undefined
   /** Called before each block that is replayed into the state or the history, with its number and the height of the chain. */
   readonly onReplay?: ((block: number, height: number) => void) | undefined
+  /** @internal */
   readonly guard?: CommitGuard
   /** Called when a write between two blocks has failed, after which the ledger accepts no further blocks. */
   readonly onFailure?: (error: Error) => void
@@ -235,7 +236,7 @@ export class PeerLedger {
     return contentHash(this.state)
   }
 
-  /** Makes a base stand in for the blocks below its own. No commit may be in flight. */
+  /** Makes a base stand in for the blocks below its own. No commit may be in flight. @internal */
   async startAfter(base: LedgerBase): Promise<void> {
     const { blocks } = this
     const { block, blockHash, previousBlockHash } = base.info

@@ -39,7 +39,10 @@ export class Endorser {
   private idle: PromiseWithResolvers<void> | undefined
   private stopped = false
 
-  /** @param ownSignatures lets validation skip this peer's own endorsements when they come back in a block */
+  /**
+   * @param ownSignatures lets validation skip this peer's own endorsements when they come back in a block
+   * @internal
+   */
   constructor(
     @inject(PortTokens.Signer) signer: Signer,
     @inject(PortTokens.IdentityProvider) identityProvider: FormatProvider,

@@ -54,7 +54,7 @@ export interface ValidationContext {
   readonly config: ChannelConfig
   /** The state after the previous block. */
   readonly state: StateReader
-  /** May halt the validation instead of letting it give a verdict that depends on a protocol limit. */
+  /** May halt the validation instead of letting it give a verdict that depends on a protocol limit. @internal */
   readonly limits?: LimitWatch | undefined
   /** Returns those of the transaction IDs that are already in the ledger. */
   knownTransactions(txIds: readonly string[]): Awaitable<ReadonlySet<string>>
