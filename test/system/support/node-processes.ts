@@ -126,9 +126,9 @@ export class NodeProcesses {
   }
 
   /** Waits until one of some running orderers leads, and returns its name. */
-  leader(ordering: string, among = this.orderers): Promise<string> {
-    return eventually(`one of ${among.join(', ')} leads`, async () => {
-      for (const name of among) if ((await this.metric(name, `heddle_${ordering}_is_leader`)) === 1) return name
+  leader(ordering: string): Promise<string> {
+    return eventually('an orderer leads', async () => {
+      for (const name of this.orderers) if ((await this.metric(name, `heddle_${ordering}_is_leader`)) === 1) return name
       return false
     })
   }
