@@ -2,11 +2,9 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '@heddle/testkit'
 import { commandOutput } from '../../../packages/cli/test/run-command.fixture.ts'
-import { Child } from '../../../packages/testkit/src/child.ts'
+import type { Child } from '../../../packages/testkit/src/child.ts'
 import { createNetworkFolder } from '../support/node-processes.ts'
-
-const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
-const START_TIMEOUT_MS = 300_000
+import { HEDDLE, Processes } from '../support/processes.ts'
 
 /** Counts its initializations, so that a repeated one would show. */
 const CHAINCODE = `export default {
@@ -24,12 +22,13 @@ const PEERS = ['peer0.org1', 'peer0.org2']
 export class Project {
   readonly folder: string
   readonly file: string
-  private readonly children: Child[] = []
+  private readonly processes: Processes
   private readonly addresses = new Map<string, string>()
 
   private constructor(folder: string) {
     this.folder = folder
     this.file = join(folder, 'network.json')
+    this.processes = new Processes(folder)
   }
 
   static async create(): Promise<Project> {
@@ -68,15 +67,12 @@ export class Project {
     return JSON.parse((await this.run(...args, '--json')).trimEnd().split('\n').at(-1)!)
   }
 
-  async up(): Promise<Child> {
-    const child = Child.node('heddle up', HEDDLE, ['up', '--json', '--config', this.file], { cwd: this.folder })
-    this.children.push(child)
-    await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
-    return child
+  up(): Promise<Child> {
+    return this.processes.serve('up', [process.execPath, HEDDLE, 'up', '--json', '--config', this.file])
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.children.map((child) => child.kill()))
+    await this.processes[Symbol.asyncDispose]()
     await rm(this.folder, { recursive: true, force: true })
   }
 }

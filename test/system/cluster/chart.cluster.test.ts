@@ -3,7 +3,7 @@ import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect } from 'vitest'
-import { Load } from '../kubernetes/load.ts'
+import { RemoteLoad } from '../kubernetes/load.ts'
 import { CHART, found, Organization } from '../kubernetes/organization.ts'
 import { sequence } from '../support/sequence.ts'
 import { type Cluster, openCluster } from './cluster.ts'
@@ -71,14 +71,14 @@ class Member extends Organization {
 describe('two organizations in namespaces of their own, under load', () => {
   const step = sequence()
   const root = mkdtempDisposableSync(join(tmpdir(), 'heddle-chart-'))
-  const load = new Load()
+  const load = new RemoteLoad()
   let cluster: Cluster
   let members: Member[] = []
   let [buyer, seller] = members as [Member, Member]
   const BUYER_NODES = ['orderer0-buyer', 'orderer1-buyer', 'peer0-buyer', 'peer1-buyer']
 
   afterAll(async () => {
-    await load.stop()
+    load[Symbol.dispose]()
     if (process.env.HEDDLE_TEST_KEEP) return
     for (const each of members) await each.kubectl(`delete namespace ${each.namespace} --wait=false --ignore-not-found`)
     await cluster?.close()
@@ -216,7 +216,7 @@ describe('two organizations in namespaces of their own, under load', () => {
     for (const peer of ['peer0.buyer', 'peer1.buyer']) await load.expectAt(buyer, peer)
     await load.expectAt(seller, 'peer0.seller')
     expect(await seller.heddle('status')).toMatch(/^nodes agree: yes$/m)
-    return `${load.committed.length} committed, ${load.failures.length} failed`
+    return `${load}`
   })
 
   step("keep their volumes when the chart is uninstalled, and refuse another node's", async () => {

@@ -3,12 +3,12 @@ import { copyFileSync, globSync, mkdirSync, readFileSync, writeFileSync } from '
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect } from 'vitest'
 import { dockerCompose } from '../support/install.ts'
+import { HEDDLE } from '../support/processes.ts'
 import { sequence } from '../support/sequence.ts'
 import { type DockerEngine, startDockerEngine } from './docker-engine.ts'
 import { currentImage } from './images.ts'
 
 const REPOSITORY = resolve(import.meta.dirname, '../../..')
-const HEDDLE = join(REPOSITORY, 'packages/cli/dist/main.js')
 const GUIDE = readFileSync(join(REPOSITORY, 'docs/guides/run-in-containers.md'), 'utf8')
 const { version } = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8')) as { version: string }
 const POLLING = { interval: 1_000, timeout: 240_000 }

@@ -7,8 +7,8 @@ import { chownSync, mkdirSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Server } from 'node:net'
 import { dirname, join, resolve } from 'node:path'
 import process from 'node:process'
-import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
+import { Processes } from '../support/processes.ts'
 import { imageOf } from './compose-images.ts'
 
 /** A service as `docker-compose config --format json` prints it. */
@@ -50,13 +50,15 @@ export class ComposeStack {
   /** The first three bytes of each network's addresses. */
   private readonly subnets = new Map<string, string>()
   private readonly namespaces = new Map<string, string>()
-  private readonly children = new Map<string, Child>()
+  readonly processes: Processes
   private readonly proxies: Server[] = []
 
   /** @param publicNames the names that DNS resolves to the Docker host */
   constructor(services: ComposeServices, folder: string, publicNames: readonly string[] = []) {
     this.services = services
     this.folder = folder
+    mkdirSync(folder, { recursive: true })
+    this.processes = new Processes(folder)
     this.publicNames = publicNames
     const commands: string[] = []
     for (const [name, { networks }] of Object.entries(services)) {
@@ -108,27 +110,20 @@ export class ComposeStack {
   async start(name: string): Promise<void> {
     const service = this.services[name]!
     const { command, readyLine } = imageOf(service)
-    const child = this.spawn(name, command)
-    this.children.set(name, child)
-    if (readyLine === undefined) return void (await child.output())
-    await child.waitForLine((line) => readyLine.test(line), Number.POSITIVE_INFINITY)
+    if (readyLine === undefined) return void (await this.exec(name, ...command))
+    await this.processes.serve(name, this.inContainer(name, command), {}, readyLine)
     const test = service.healthcheck?.test
     if (test !== undefined) await eventually(`${name} is healthy`, () => this.exec(name, ...test.slice(1)))
   }
 
-  /** Stops a service as Docker does, and returns its exit status. */
-  stop(name: string): Promise<number | string> {
-    return this.children.get(name)!.stop('SIGTERM', 120_000)
-  }
-
   /** Runs a command with a service's network, mounts and user, and returns its output. */
   exec(name: string, ...command: string[]): Promise<string> {
-    return this.spawn(name, command).output()
+    return this.processes.run(this.inContainer(name, command))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const proxy of this.proxies) proxy.close()
-    await Promise.all([...this.children.values()].map((child) => child.stop('SIGINT', 1000)))
+    await Promise.all([...this.processes.servers.values()].map((child) => child.stop('SIGINT', 1000)))
   }
 
   private address(name: string, network: string): string {
@@ -149,7 +144,7 @@ export class ComposeStack {
     return `127.0.0.1 localhost\n${[...entries].map(([host, address]) => `${address} ${host}\n`).join('')}`
   }
 
-  private spawn(name: string, command: readonly string[]): Child {
+  private inContainer(name: string, command: readonly string[]): string[] {
     const service = this.services[name]!
     const image = imageOf(service)
     const [uid, gid] = (service.user ?? '65534:65534').split(':').map(Number) as [number, number]
@@ -203,8 +198,6 @@ export class ComposeStack {
       `exec ${quoted('chroot', root, 'setpriv', ...user, 'env', '-i', ...environment, ...command)}`,
     ]
     // `ip netns exec` also creates a mount namespace.
-    return new Child(name, 'ip', ['netns', 'exec', this.namespaces.get(name)!, 'sh', '-ec', script.join('\n')], {
-      stderr: 'lines',
-    })
+    return ['ip', 'netns', 'exec', this.namespaces.get(name)!, 'sh', '-ec', script.join('\n')]
   }
 }

@@ -9,9 +9,9 @@ import process from 'node:process'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { dockerCompose } from '../support/install.ts'
+import { HEDDLE } from '../support/processes.ts'
 import { type ComposeServices, ComposeStack } from './compose-stack.ts'
 
-const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
 const KV = readFileSync(new URL('../../../docker/kv.mjs', import.meta.url), 'utf8')
 
 const SCENARIOS = {
@@ -95,7 +95,7 @@ services:
   await assert.rejects(stack.exec('peer0.buyer', 'getent', 'hosts', 'postgres.peer0.seller'))
 
   // A new container continues with the ledger, also after the project was written again.
-  assert.equal(await stack.stop('peer0.seller'), 0)
+  await stack.processes.stop('peer0.seller')
   assert.deepEqual(await generate(), services)
   await stack.start('peer0.seller')
   await eventually(
@@ -128,7 +128,7 @@ async function consortium(): Promise<void> {
   await Promise.all([buyers.up(), sellers.up()])
   assert.match(await seller.heddle('channel', 'join', '../buyer/main.block'), /serves it now/)
   // A peer loads the chaincodes of its file when it starts, for the channels that it has then.
-  assert.equal(await sellers.stop('peer0.seller'), 0)
+  await sellers.processes.stop('peer0.seller')
   await sellers.start('peer0.seller')
   await Promise.all(both.map(({ heddle }) => heddle('chaincode', 'deploy')))
   await eventually('a transaction commits', async () =>

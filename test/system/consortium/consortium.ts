@@ -1,16 +1,14 @@
-import { appendFileSync } from 'node:fs'
+import assert from 'node:assert/strict'
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { Child } from '../../../packages/testkit/src/child.ts'
+import type { ChildOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePortRange } from '../support/ports.ts'
+import { HEDDLE, Processes } from '../support/processes.ts'
 import { readGuide, type Step } from './guide.ts'
 
 const GUIDE = new URL('../../../docs/guides/deploy-a-consortium.md', import.meta.url)
-const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
-const START_TIMEOUT_MS = 240_000
 /** The guide gives organization N the ports 7N00 to 7N09. */
 const GUIDE_PORT = /\b7([1-5])0(\d)\b/g
 const PORTS = 50
@@ -24,11 +22,13 @@ export class Consortium {
   readonly root: string
   /** The sections of the guide that have not been run. */
   readonly remaining: Map<string, readonly Step[]>
-  private readonly servers: { readonly child: Child; readonly lines: string[] }[] = []
+  /** A server is named after the node that its command selects, or else after its organization. */
+  readonly processes: Processes
 
   private constructor(root: string, sections: Map<string, readonly Step[]>) {
     this.root = root
     this.remaining = sections
+    this.processes = new Processes(join(root, 'logs'))
   }
 
   static async create(): Promise<Consortium> {
@@ -59,14 +59,14 @@ export class Consortium {
         await Promise.all(
           step.organizations.map(async (organization) => {
             for (const action of step.actions) {
-              if ('stop' in action) await this.stop(action.stop)
+              if ('stop' in action)
+                await this.processes.stop(this.processes.servers.has(action.stop) ? action.stop : organization)
               else outputs.push(await this.perform(organization, action.command))
             }
           }),
         )
     }
-    const ended = this.servers.find(({ child }) => !child.isRunning)
-    if (ended !== undefined) throw new Error(ended.child.describeExit())
+    assert.deepEqual(this.processes.unexpectedExits, [])
     return outputs.join('\n')
   }
 
@@ -76,7 +76,7 @@ export class Consortium {
    * @throws Error with that output if it fails
    */
   shell(organization: string, command: string): Promise<string> {
-    return this.spawn(organization, command).output()
+    return this.processes.run(['sh', '-c', command], this.optionsAt(organization))
   }
 
   /** Runs a `heddle` command with `--json`, and returns the objects that it prints. */
@@ -85,12 +85,19 @@ export class Consortium {
     return lines.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line) as T)
   }
 
-  async stopAll(): Promise<void> {
-    await Promise.all(this.servers.splice(0).map(({ child }) => child.stop()))
+  /** Runs a shell command that starts nodes in an organization's folder, and waits until they are up. */
+  async serve(organization: string, command: string, setup = ''): Promise<void> {
+    const name = /--node (\S+)/.exec(command)?.[1] ?? organization
+    // With `exec`, signals reach the command instead of a shell.
+    await this.processes.serve(name, ['sh', '-ec', `${setup}\nexec ${command}`], this.optionsAt(organization))
+  }
+
+  stopAll(): Promise<void> {
+    return this.processes.stop(...this.processes.servers.keys())
   }
 
   async close(keep: boolean): Promise<void> {
-    await Promise.all(this.servers.map(({ child }) => child.kill()))
+    await this.processes[Symbol.asyncDispose]()
     if (keep) process.stdout.write(`the folders and logs are in ${this.root}\n`)
     else await rm(this.root, { recursive: true, force: true })
   }
@@ -98,30 +105,11 @@ export class Consortium {
   private async perform(organization: string, command: string): Promise<string> {
     if (REPEATABLE.test(command)) return eventually(`\`${command}\` succeeds`, () => this.shell(organization, command))
     if (!command.startsWith('heddle node start')) return this.shell(organization, command)
-    const server = { child: this.spawn(organization, command), lines: [] as string[] }
-    this.servers.push(server)
-    server.child.onLine((line) => server.lines.push(line))
-    await server.child.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
+    await this.serve(organization, command)
     return ''
   }
 
-  private async stop(node: string): Promise<void> {
-    const index = this.servers.findIndex(({ lines }) => lines.some((line) => line.startsWith(`  ${node} `)))
-    if (index < 0) throw new Error(`${node} is not running`)
-    await this.servers.splice(index, 1)[0]!.child.stop('SIGINT')
-  }
-
-  private spawn(organization: string, command: string): Child {
-    const env = { PATH: `${this.path('bin')}${delimiter}${process.env.PATH}` }
-    // With `exec`, signals reach the command instead of a shell.
-    const child = new Child(`at ${organization}, \`${command}\``, 'sh', ['-c', `exec ${command}`], {
-      cwd: this.path(organization),
-      env,
-      stderr: 'lines',
-    })
-    const log = (line: string): void => appendFileSync(this.path('logs', `${organization}.log`), `${line}\n`)
-    log(`$ ${command}`)
-    child.onLine(log)
-    return child
+  private optionsAt(organization: string): ChildOptions {
+    return { cwd: this.path(organization), env: { PATH: `${this.path('bin')}${delimiter}${process.env.PATH}` } }
   }
 }

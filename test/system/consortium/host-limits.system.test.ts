@@ -10,7 +10,6 @@ import { GrpcChannel } from '@heddle/client/host'
 import { peerOf } from '@heddle/sdk/host'
 import { beforeAll } from 'vitest'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'
-import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePortRange } from '../support/ports.ts'
 import { sequence } from '../support/sequence.ts'
@@ -19,7 +18,6 @@ import { CommandLoad } from './command-load.ts'
 import { Consortium } from './consortium.ts'
 
 const OPEN_FILES = 1_024
-const START_TIMEOUT_MS = 240_000
 const CALL_TIMEOUT_MS = 60_000
 const MEGABYTE = 1_000_000
 const MEMBERS = ['buyer', 'seller'] as const
@@ -38,7 +36,6 @@ const CHAINCODE = `export default {
 `
 
 let consortium: Consortium
-const nodes = new Map<Member, Child>()
 /** The reading ends of the pipes that are the nodes' standard error. */
 const logs = new Map<Member, number>()
 const load = new CommandLoad(
@@ -50,7 +47,6 @@ const configOf = (member: Member): string => consortium.path(member, 'network.ya
 beforeAll(async () => {
   consortium = await Consortium.create()
   return async () => {
-    await Promise.all([...nodes.values()].map((node) => node.kill()))
     await consortium.close(keepsFolders)
     await load.stop()
     for (const fd of logs.values()) closeSync(fd)
@@ -64,10 +60,7 @@ async function start(member: Member): Promise<void> {
   await appendFile(configOf(member), `stateDb: { use: level, options: { writeBufferBytes: ${2 ** 20} } }\n`)
   await consortium.shell(member, 'mkfifo log')
   logs.set(member, openSync(consortium.path(member, 'log'), constants.O_RDONLY | constants.O_NONBLOCK))
-  const command = `ulimit -n ${OPEN_FILES} && exec ../bin/heddle node start 2>log`
-  const node = new Child(member, 'sh', ['-c', command], { cwd: consortium.path(member) })
-  nodes.set(member, node)
-  await node.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
+  await consortium.serve(member, 'heddle node start 2>log', `ulimit -n ${OPEN_FILES}`)
 }
 
 /** Opens more connections to Buyer than it has descriptors: silent ones to all its listeners, and as many of a member to its peer. */
@@ -131,10 +124,8 @@ step("both commit while a client leaks connections, Buyer's log is not read and 
   assert.deepEqual(load.failures.splice(0), [])
 
   // Its peer and its orderer must connect to Buyer's again.
-  assert.equal(await nodes.get('seller')!.stop(), 0)
-  const seller = new Child('seller', '../bin/heddle', ['node', 'start'], { cwd: consortium.path('seller') })
-  nodes.set('seller', seller)
-  await seller.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
+  await consortium.processes.stop('seller')
+  await consortium.serve('seller', 'heddle node start')
   await load.progress()
   // The chaincode needs Seller's endorsement, so calls fail until Seller is back.
   const figures = `${load}`
@@ -160,5 +151,5 @@ step('a node whose log is full stops on SIGTERM', async () => {
   await writeMegabytes(1)
   await load.stop()
   assert.deepEqual(load.failures, [])
-  assert.equal(await nodes.get('buyer')!.stop(), 0)
+  await consortium.processes.stop('buyer')
 })

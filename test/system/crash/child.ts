@@ -4,10 +4,11 @@ import { writeSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
 import { seededRandom } from '@heddle/api/utilities'
-import { type Transaction } from '@heddle/client'
+import type { Transaction } from '@heddle/client'
 import { createNetwork, defineChaincode, type Gateway, type Network, Tokens } from '@heddle/sdk'
 import { fileDisk } from '@heddle/sdk/testing'
 import { writeBehindDisk } from '@heddle/testkit'
+import { Load } from '../support/faults/load.ts'
 import type { ProcessOptions, ReportLine } from './report-line.ts'
 
 const CHANNEL = 'main'
@@ -124,9 +125,7 @@ async function load(network: Network): Promise<void> {
     send(gateways[organizations.indexOf(organization)]!.newTransaction(Buffer.from(transaction, 'base64'))).catch(refused),
   )
   let count = 0
-  const workers = Array.from({ length: IN_FLIGHT }, async () => {
-    for (;;) await one(gateways, organizations, count++).catch(refused)
-  })
+  new Load({ loops: IN_FLIGHT, tolerates: 'any' }).add('client', () => one(gateways, organizations, count++).catch(refused))
   const changes = async (): Promise<void> => {
     const channel = network.channel(CHANNEL)
     for (;;) {
@@ -137,7 +136,7 @@ async function load(network: Network): Promise<void> {
       await Promise.all(Array.from({ length: 40 }, () => network.gateway('Org1').contract('store').evaluate('counters')))
     }
   }
-  await Promise.all([...open, ...workers, random.float() < 0.3 ? changes() : undefined])
+  await Promise.all([...open, random.float() < 0.3 ? changes() : undefined])
 }
 
 try {

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'
+import { HEDDLE } from '../support/processes.ts'
 import type { FatalBlockPlan, FatalBlockReport } from './fatal-block-child.ts'
 
-const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
 const CHILD = new URL('./fatal-block-child.ts', import.meta.url)
 
 it.each(['validation', 'state'] as const)(

@@ -2,7 +2,7 @@ import { afterAll, describe, expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { sequence } from '../support/sequence.ts'
 import { at, CHANNEL, type NodeLayout, type Shape } from './layout.ts'
-import { BOTH, Load } from './load.ts'
+import { BOTH, StockLoad } from './load.ts'
 import { MixedNetwork } from './mixed-network.ts'
 
 const SHAPES: Record<string, Shape> = {
@@ -14,19 +14,20 @@ const SHAPES: Record<string, Shape> = {
 describe.each(Object.entries(SHAPES))('a Fabric network under load: %s', (_, shape) => {
   const step = sequence()
   let network: MixedNetwork
-  let load: Load
+  let load: StockLoad
   /** The first to move is the only peer of Org2 and its anchor, so every endorsement by both organizations is mixed. */
   let [anchor, sibling, first] = [] as unknown as [NodeLayout, NodeLayout, NodeLayout]
 
   afterAll(async () => {
-    await Promise.all([load?.stop(), network?.close()])
+    load?.[Symbol.dispose]()
+    await network?.close()
   })
 
   step('runs on Fabric alone', async () => {
     network = await MixedNetwork.create(shape)
     await network.found()
     ;[anchor, sibling, first] = network.peers as [NodeLayout, NodeLayout, NodeLayout]
-    load = new Load(network.peers.map((peer) => network.client(peer)))
+    load = new StockLoad(network.peers.map((peer) => network.client(peer)))
     return load.check()
   })
 

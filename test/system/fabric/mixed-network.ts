@@ -1,31 +1,29 @@
 import { createHash } from 'node:crypto'
-import { appendFileSync, existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { ImportReport } from '@heddle/fabric/adopt'
 import { parseDocument, stringify } from 'yaml'
-import { Child } from '../../../packages/testkit/src/child.ts'
+import type { Child, ChildOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePortRange } from '../support/ports.ts'
+import { HEDDLE, Processes } from '../support/processes.ts'
 import { at, CHANNEL, Layout, type NodeLayout, ORGANIZATIONS, type Shape } from './layout.ts'
 import { COLLECTION } from './records.ts'
 import { StockClient } from './stock-client.ts'
-
-const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
-const START_TIMEOUT_MS = 240_000
 
 /** A network of Fabric's programs, in which Heddle can replace any node. Set HEDDLE_TEST_KEEP to keep its folders and logs. */
 export class MixedNetwork extends Layout {
   /** The first of ten ports that no node has. */
   readonly sparePort: number
-  private readonly running = new Map<string, Child>()
+  private readonly processes: Processes
   private readonly clients: StockClient[] = []
 
   private constructor(root: string, shape: Shape, port: number) {
     super(root, shape, port + 11)
     this.sparePort = port + 1
+    this.processes = new Processes(root)
   }
 
   /** @param port the first of 50. Default: free ones */
@@ -45,12 +43,12 @@ export class MixedNetwork extends Layout {
   async found(policy = "OR('Org1MSP.member','Org2MSP.member')"): Promise<void> {
     await this.write('crypto.yaml', stringify(this.cryptoConfig()))
     await this.write('configtx.yaml', stringify(this.configtx()))
-    if (!existsSync(join(this.root, 'keys'))) await this.fabric('cryptogen generate --config crypto.yaml --output keys').output()
-    await this.fabric(`configtxgen -profile Test -channelID ${CHANNEL} -outputBlock genesis.block`).output()
+    if (!existsSync(join(this.root, 'keys'))) await this.fabric('cryptogen generate --config crypto.yaml --output keys')
+    await this.fabric(`configtxgen -profile Test -channelID ${CHANNEL} -outputBlock genesis.block`)
     for (const node of this.nodes) this.startFabric(node)
     for (const { name, port } of this.orderers)
       await eventually(`${name} joins`, () =>
-        this.fabric(`osnadmin channel join -o ${at(port + 2)} --channelID ${CHANNEL} --config-block genesis.block`).output(),
+        this.fabric(`osnadmin channel join -o ${at(port + 2)} --channelID ${CHANNEL} --config-block genesis.block`),
       )
     for (const peer of this.peers) await this.joinFabric(peer)
     await this.deploy(policy)
@@ -64,13 +62,11 @@ export class MixedNetwork extends Layout {
 
   async startChaincode(): Promise<void> {
     const server = [process.execPath, join(import.meta.dirname, 'chaincode-server.ts'), this.packageId, at(this.sparePort - 1)]
-    const child = this.spawn('chaincode', server, { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' })
-    this.running.set('chaincode', child)
-    await child.waitForLine((line) => line === 'listening', START_TIMEOUT_MS)
+    await this.processes.serve('chaincode', server, { env: { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' } }, /^listening$/)
   }
 
   async tar(...args: string[]): Promise<void> {
-    await this.spawn('commands', ['tar', ...args]).output()
+    await this.processes.run(['tar', ...args])
   }
 
   async joinFabric(peer: NodeLayout): Promise<void> {
@@ -78,12 +74,15 @@ export class MixedNetwork extends Layout {
   }
 
   startFabric({ name, role, home }: NodeLayout, env: NodeJS.ProcessEnv = {}): void {
-    this.running.set(name, this.fabric(role === 'peer' ? 'peer node start' : 'orderer', { FABRIC_CFG_PATH: home, ...env }, name))
+    this.processes.begin(
+      name,
+      ...this.ofFabric(role === 'peer' ? 'peer node start' : 'orderer', { FABRIC_CFG_PATH: home, ...env }),
+    )
   }
 
   /** Kills nodes of either kind. */
   async kill(...nodes: readonly Pick<NodeLayout, 'name'>[]): Promise<void> {
-    await Promise.all(nodes.map(({ name }) => this.running.get(name)?.kill()))
+    await this.processes.kill(...nodes.map(({ name }) => name))
   }
 
   /** Imports a node into its organization's folder. */
@@ -144,15 +143,12 @@ export class MixedNetwork extends Layout {
 
   /** Runs a command of Heddle in a folder, and returns its output. */
   async heddle(folder: string, command: string): Promise<string> {
-    return (await this.spawnHeddle(folder, command, 'commands')).output()
+    return this.processes.run(...(await this.ofHeddle(folder, command)))
   }
 
   /** Starts a command of Heddle that runs until it is interrupted. */
   async serve(name: string, folder: string, command: string): Promise<Child> {
-    const child = await this.spawnHeddle(folder, command, `${name}.heddle`)
-    this.running.set(name, child)
-    await child.waitForLine((line) => line.includes('Ctrl-C'), START_TIMEOUT_MS)
-    return child
+    return this.processes.serve(name, ...(await this.ofHeddle(folder, command)))
   }
 
   /** Runs Fabric's `peer` against a peer, as its administrator. */
@@ -168,7 +164,7 @@ export class MixedNetwork extends Layout {
       FABRIC_CFG_PATH: home,
       CORE_PEER_MSPCONFIGPATH: `${admin}/msp`,
       ...tls,
-    }).output()
+    })
   }
 
   client(node: NodeLayout, user: 'Admin' | 'User1' = 'User1'): StockClient {
@@ -188,7 +184,7 @@ export class MixedNetwork extends Layout {
 
   async close(): Promise<void> {
     for (const client of this.clients) client.grpc.close()
-    await Promise.all([...this.running.values()].map((child) => child.kill()))
+    await this.processes[Symbol.asyncDispose]()
     if (process.env.HEDDLE_TEST_KEEP) process.stdout.write(`the folders and logs are in ${this.root}\n`)
     else await rm(this.root, { recursive: true, force: true })
   }
@@ -223,28 +219,24 @@ export class MixedNetwork extends Layout {
     )
   }
 
-  private fabric(command: string, env: NodeJS.ProcessEnv = {}, log = 'commands'): Child {
+  private fabric(command: string, env?: NodeJS.ProcessEnv): Promise<string> {
+    return this.processes.run(...this.ofFabric(command, env))
+  }
+
+  private ofFabric(command: string, env?: NodeJS.ProcessEnv): [string[], ChildOptions] {
     const [program = '', ...args] = command.split(' ')
-    const defaults = { FABRIC_CFG_PATH: this.root, FABRIC_LOGGING_SPEC: process.env.FABRIC_LOGGING_SPEC ?? 'warn' }
-    return this.spawn(log, [resolve(process.env.FABRIC_BIN!, program), ...args], { ...defaults, ...env })
+    const defaults = {
+      TMPDIR: this.root,
+      FABRIC_CFG_PATH: this.root,
+      FABRIC_LOGGING_SPEC: process.env.FABRIC_LOGGING_SPEC ?? 'warn',
+    }
+    return [[resolve(process.env.FABRIC_BIN!, program), ...args], { env: { ...defaults, ...env } }]
   }
 
-  private async spawnHeddle(folder: string, command: string, log: string): Promise<Child> {
-    await mkdir(join(this.root, folder), { recursive: true })
-    return this.spawn(log, [process.execPath, HEDDLE, ...command.trim().split(' ')], {}, folder)
-  }
-
-  private spawn(log: string, [program = '', ...args]: readonly string[], env: NodeJS.ProcessEnv = {}, folder = ''): Child {
-    const name = [program, ...args].join(' ')
-    const child = new Child(name, program, args, {
-      cwd: join(this.root, folder),
-      env: { TMPDIR: this.root, ...env },
-      stderr: 'lines',
-    })
-    const append = (line: string): void => appendFileSync(join(this.root, `${log}.log`), `${line}\n`)
-    append(`$ ${name}`)
-    child.onLine(append)
-    return child
+  private async ofHeddle(folder: string, command: string): Promise<[string[], ChildOptions]> {
+    const cwd = join(this.root, folder)
+    await mkdir(cwd, { recursive: true })
+    return [[process.execPath, HEDDLE, ...command.trim().split(' ')], { cwd, env: { TMPDIR: this.root } }]
   }
 }
 

@@ -56,7 +56,7 @@ export class FloodNetwork extends NodeProcesses {
 
   /** The node processes that have not been killed on purpose. */
   get processes(): Child[] {
-    return [...this.children.values()]
+    return [...this.servers.values()]
   }
 
   /** Commits a value as an honest client of the peer, whose connection stays open. */

@@ -1,8 +1,9 @@
-// Submits with Fabric's client, which retries nothing, and prints each outcome. The arguments are an address and an organization.
+// Writes each key of its input with Fabric's client, which retries nothing, and prints the error or an empty line.
+// The arguments are an address and an organization.
 
-import { createPrivateKey, randomBytes } from 'node:crypto'
+import { createPrivateKey } from 'node:crypto'
 import { globSync, readFileSync } from 'node:fs'
-import { setTimeout as pause } from 'node:timers/promises'
+import { createInterface } from 'node:readline'
 import { Client, credentials } from '@grpc/grpc-js'
 import { connect, type GatewayError, signers } from '@hyperledger/fabric-gateway'
 
@@ -23,11 +24,11 @@ const store = connect({
   .getNetwork('main')
   .getContract('store')
 
-for (; ; await pause(100)) {
-  const key = randomBytes(6).toString('hex')
+for await (const key of createInterface(process.stdin)) {
   const error = await store.submitTransaction('put', key).then(
-    () => undefined,
+    () => '',
     (failure: GatewayError) => `${new Date().toISOString()} ${failure} ${JSON.stringify(failure.details)}`,
   )
-  process.stdout.write(`${JSON.stringify({ key, error })}\n`)
+  process.stdout.write(`${error.replaceAll('\n', ' ')}\n`)
 }
+process.exit()

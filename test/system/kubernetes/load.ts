@@ -1,53 +1,50 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import type { Child } from '../../../packages/testkit/src/child.ts'
-import { eventually } from '../support/eventually.ts'
+import { Load } from '../support/faults/load.ts'
 import type { Organization } from './organization.ts'
 
-/** A client that submits all the time. */
-export class Load {
-  readonly committed: string[] = []
-  readonly failures: string[] = []
-  private child: Child | undefined
+/** A load whose client is a process of an organization, because only that process can resolve the names of the nodes. */
+export class RemoteLoad extends Load {
+  private client: Child | undefined
+
+  constructor() {
+    super({ loops: 1, tolerates: 'any', pauseMs: 100 })
+  }
 
   /** Starts the client, or moves it to another address. */
   async connect(organization: Organization, address: string): Promise<void> {
-    await this.stop()
-    this.child = organization.node([join(import.meta.dirname, 'load-process.ts'), address, organization.name])
-    this.child.onLine((line) => {
-      const { key, error } = JSON.parse(line)
-      ;(error === undefined ? this.committed : this.failures).push(error ?? key)
-    })
+    const previous = this.client
+    this.client = organization.node([join(import.meta.dirname, 'load-process.ts'), address, organization.name])
+    if (previous !== undefined) await previous.stop('close-stdin')
+    else
+      this.add('client', async (key) => {
+        this.client!.writeLine(key)
+        const error = await this.client!.waitForLine(undefined, Infinity)
+        if (error !== '') throw new Error(error)
+      })
     await this.progress()
-  }
-
-  /** Waits for further commits. */
-  async progress(): Promise<void> {
-    const target = this.committed.length + 3
-    await eventually(
-      'transactions commit',
-      async () => this.committed.length >= target || Promise.reject(this.failures.at(-1) ?? this.child!.stderr),
-    )
   }
 
   /** Checks that no transaction fails during some work, and returns how many have committed. */
   async unaffectedBy(work: () => Promise<unknown>): Promise<string> {
-    const [commits, failures] = [this.committed.length, this.failures.length]
+    const [commits, failures] = [this.acknowledged.size, this.failures.length]
     await work()
-    await this.progress()
+    await this.more(3)
     expect(this.failures.slice(failures)).toEqual([])
-    return `${this.committed.length - commits} committed, 0 failed`
+    return `${this.acknowledged.size - commits} committed, 0 failed`
   }
 
   /** Checks that a peer has every transaction that was reported as committed. */
   async expectAt(organization: Organization, peer: string): Promise<void> {
-    const keys = [...this.committed]
+    const keys = [...this.acknowledged.keys()]
     await expect
       .poll(() => organization.heddle(`query store count ${keys.join(' ')} --peer ${peer} --json`))
       .toContain(`"${keys.length}"`)
   }
 
-  async stop(): Promise<void> {
-    await this.child?.kill()
+  override [Symbol.dispose](): void {
+    super[Symbol.dispose]()
+    this.client?.signal('SIGKILL')
   }
 }

@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url'
 import { parseDocument } from 'yaml'
 import type { Child } from '../../../packages/testkit/src/child.ts'
 import { type Spawn, spawnLocally } from '../cluster/command.ts'
+import { HEDDLE } from '../support/processes.ts'
 
 export const CHART = fileURLToPath(new URL('../../../charts/heddle', import.meta.url))
-const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
 
 /** `put KEY` stores a key, and `count KEY...` says how many of them exist. */
 const CHAINCODE = `export default {
@@ -37,12 +37,8 @@ export class Organization {
     return this.spawn(process.execPath, args, { cwd: this.folder, env })
   }
 
-  start(command: string, env?: NodeJS.ProcessEnv): Child {
-    return this.node([HEDDLE, ...command.split(' ')], env)
-  }
-
   heddle(command: string, env?: NodeJS.ProcessEnv): Promise<string> {
-    return this.start(command, env).output()
+    return this.node([HEDDLE, ...command.split(' ')], env).output()
   }
 
   read(path: string): string {

@@ -7,12 +7,12 @@ import { connect } from 'node:tls'
 import { loadConfigFile } from '@heddle/sdk'
 import { afterAll, describe, expect } from 'vitest'
 import { stringify } from 'yaml'
-import type { Child } from '../../../packages/testkit/src/child.ts'
 import { type Spawn, spawnLocally } from '../cluster/command.ts'
 import { traefik } from '../support/install.ts'
 import { freePortRange } from '../support/ports.ts'
+import { HEDDLE, Processes } from '../support/processes.ts'
 import { sequence } from '../support/sequence.ts'
-import { Load } from './load.ts'
+import { RemoteLoad } from './load.ts'
 import { found, Organization } from './organization.ts'
 
 const ORDERERS = ['orderer0.buyer', 'orderer1.buyer', 'orderer2.buyer']
@@ -25,14 +25,15 @@ describe('nodes that share one port of a proxy, which routes by server name', ()
   const env = { NODE_OPTIONS: `--import=${new URL('./test-hosts.ts', import.meta.url)}`, no_grpc_proxy: '.test' }
   const spawn: Spawn = (program, args, options) => resources.use(spawnLocally(program, args, { ...options, env }))
   const buyer = new Organization(root, 'Buyer', spawn)
-  const load = new Load()
-  const running = new Map<string, Child>()
+  const load = resources.use(new RemoteLoad())
+  const nodes = resources.use(new Processes(root))
   let port: number
   const operationsOf = (node: string): number => port + 20 + NODES.indexOf(node)
   const readiness = async (node: string) => (await fetch(`http://127.0.0.1:${operationsOf(node)}/readyz`)).text()
   const start = async (node: string, delay = 0): Promise<void> => {
-    running.set(node, buyer.start(`node start -c nodes.yaml --node ${node} --shutdown-delay ${delay}`))
-    await Promise.race([running.get(node)!.output(), expect.poll(() => readiness(node)).toContain('"OK"')])
+    const args = `node start -c nodes.yaml --node ${node} --shutdown-delay ${delay}`.split(' ')
+    const child = nodes.begin(node, [process.execPath, HEDDLE, ...args], { cwd: buyer.folder, env })
+    await Promise.race([child.output(), expect.poll(() => readiness(node)).toContain('"OK"')])
   }
   afterAll(() => resources.disposeAsync())
 
@@ -71,7 +72,7 @@ describe('nodes that share one port of a proxy, which routes by server name', ()
   step('restart one by one without a failed submit', () =>
     load.unaffectedBy(async () => {
       for (const node of ORDERERS) {
-        expect(await running.get(node)!.stop()).toBe(0)
+        await nodes.stop(node)
         await load.progress()
         await start(node)
       }
@@ -112,7 +113,7 @@ describe('nodes that share one port of a proxy, which routes by server name', ()
   })
 
   step('become unready on SIGTERM, and keep serving until the delay ends', async () => {
-    running.get('peer0.buyer')!.signal('SIGTERM')
+    nodes.servers.get('peer0.buyer')!.signal('SIGTERM')
     await expect.poll(() => readiness('peer0.buyer')).toContain('is stopping')
     await load.progress()
     await load.expectAt(buyer, 'peer0.buyer')

@@ -4,7 +4,7 @@ import type { ChannelStatus } from '@heddle/sdk/types'
 import type { Rng } from '@heddle/testkit/simulator'
 import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
 import { CHAINCODES } from './layout.ts'
-import type { Load, Target } from './load.ts'
+import type { OperatorLoad, Target } from './load.ts'
 import type { World } from './world.ts'
 
 export const TARGETS: readonly Target[] = Object.keys(CHAINCODES).flatMap((chaincode) => [
@@ -35,7 +35,7 @@ interface Streak {
  *
  * @throws Halt if a verdict is wrong
  */
-export async function compareVerdict(world: World, load: Load, rng: Rng): Promise<void> {
+export async function compareVerdict(world: World, load: OperatorLoad, rng: Rng): Promise<void> {
   const running = world.gateways.filter(({ peer }) => peer !== undefined)
   if (running.length === 0) return
   const node = rng.pick(running)

@@ -1,6 +1,6 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { createGateway } from '@heddle/client/host'
 import { HeddleError } from '@heddle/sdk'
+import { Load } from '../support/faults/load.ts'
 import { eventually, Halt } from '../support/halt.ts'
 import { CHANNEL, MEMBERS, type Node } from './layout.ts'
 import type { World } from './world.ts'
@@ -15,16 +15,22 @@ export interface Target {
 }
 
 /** Clients that submit transactions all the time, and remember those that the orderers have acknowledged. */
-export class Load {
+export class OperatorLoad extends Load {
   private readonly world: World
-  private readonly acknowledged = new Set<string>()
-  private keys = 0
-  private isStopped = false
-  private readonly clients: Promise<void>[]
+  private readonly ordered = new Set<string>()
+  private attempts = 0
 
   constructor(world: World) {
+    super({ loops: 1, tolerates: 'none', pauseMs: THINK_TIME_MS })
     this.world = world
-    this.clients = MEMBERS.map((organization) => this.run(organization))
+    for (const member of MEMBERS) {
+      let count = 0
+      this.add(member, async () => {
+        const node = world.peers.find(({ organization, peer }) => organization === member && peer !== undefined)
+        const target: Target = { chaincode: 'notes', ...(++count % 3 === 0 && { collection: 'secrets' }) }
+        if (node !== undefined) await this.attempt(node, target).catch((error: unknown) => world.track(Promise.reject(error)))
+      })
+    }
   }
 
   /**
@@ -38,13 +44,13 @@ export class Load {
     const timeouts = { endorse: timeout, submit: timeout, commitStatus: timeout }
     const gateway = createGateway(peer.host.gateway, this.world.layout.client(organization), { channel: CHANNEL, timeouts })
     try {
-      const [contract, key] = [gateway.contract(target.chaincode), `k${++this.keys}`]
+      const [contract, key] = [gateway.contract(target.chaincode), `k${++this.attempts}`]
       const proposal = target.collection
         ? contract.newProposal('hide', { arguments: [key], transient: { value: 'v' } })
         : contract.newProposal('put', key)
       const transaction = await proposal.endorse()
       const commit = await transaction.submit()
-      this.acknowledged.add(transaction.getTransactionId())
+      this.ordered.add(transaction.getTransactionId())
       const { status } = await commit.getStatus()
       if (status !== 'VALID') return status
       this.world.count('commits')
@@ -57,23 +63,13 @@ export class Load {
 
   /** Ends the load, and checks that a peer with the whole chain has each acknowledged transaction of which a copy remained. */
   async checkAcknowledged(): Promise<void> {
-    this.isStopped = true
-    await Promise.all(this.clients)
+    await this.stop()
     const { record, orderers } = this.world
     await eventually('loss', 'an acknowledged transaction is missing', async () => {
       for (const { name } of orderers) {
-        const lost = [...this.acknowledged].find((id) => !record.has(name, id) && !record.isExcused(id))
+        const lost = [...this.ordered].find((id) => !record.has(name, id) && !record.isExcused(id))
         if (lost !== undefined) throw new Error(`${name} lacks ${lost}`)
       }
     })
-  }
-
-  private async run(member: string): Promise<void> {
-    for (let i = 1; !this.isStopped; i++) {
-      const node = this.world.peers.find(({ organization, peer }) => organization === member && peer !== undefined)
-      const target: Target = { chaincode: 'notes', ...(i % 3 === 0 && { collection: 'secrets' }) }
-      if (node !== undefined) await this.attempt(node, target).catch((error: unknown) => this.world.track(Promise.reject(error)))
-      await pause(THINK_TIME_MS)
-    }
   }
 }

@@ -5,7 +5,7 @@ import { Rng } from '@heddle/testkit/simulator'
 import { Halt } from '../support/halt.ts'
 import { report, runAsChild } from '../support/scenario-process.ts'
 import { compareVerdict } from './compare-verdict.ts'
-import { Load } from './load.ts'
+import { OperatorLoad } from './load.ts'
 import { OPERATIONS } from './operations.ts'
 import { type Plan, type Step, variantOf } from './plan.ts'
 import { settle } from './settle.ts'
@@ -36,7 +36,7 @@ async function perform(world: World, step: Step): Promise<void> {
 await runAsChild<Plan>(async (plan, folder) => {
   await report({ step: 'start' })
   const world = await World.start(plan, folder)
-  const load = new Load(world)
+  const load = new OperatorLoad(world)
   const steps = async (): Promise<void> => {
     await settle(world, load)
     for (const [i, step] of plan.steps.entries()) {

@@ -5,7 +5,7 @@ import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
 import { checkAdvice, follow } from './advice.ts'
 import { summaryOf, TARGETS } from './compare-verdict.ts'
 import { isRunning, type Node } from './layout.ts'
-import type { Load } from './load.ts'
+import type { OperatorLoad } from './load.ts'
 import type { World } from './world.ts'
 
 const POLL_INTERVAL_MS = 200
@@ -19,7 +19,7 @@ const COMMIT_ATTEMPTS = 10
 /**
  * @throws Halt if the remedies do not lead to a status without findings, or if transactions fail or nodes differ in spite of one
  */
-export async function settle(world: World, load: Load): Promise<void> {
+export async function settle(world: World, load: OperatorLoad): Promise<void> {
   const dueAt = new Map<string, number>()
   let failedCommits = 0
   let last = 'no status'

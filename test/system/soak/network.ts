@@ -78,7 +78,7 @@ export class SoakNetwork extends NodeProcesses {
 
   /** Returns the size of a node's heap and buffers after a garbage collection. */
   heapBytes(name: string): Promise<number> {
-    return this.children.get(name)!.request('heap')
+    return this.servers.get(name)!.request('heap')
   }
 
   override async close(keep: boolean): Promise<void> {

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createNetwork, defineChaincode, type NetworkOptions } from '@heddle/sdk'
 import { freePorts, TcpProxy } from '@heddle/testkit'
 import { Child } from '../../../packages/testkit/src/child.ts'
+import { HEDDLE } from '../support/processes.ts'
 import type { StoreTest } from './store-suite.ts'
 import type { ServerStore } from './stores.ts'
 
-const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
 const COLLECTION = '_implicit_org_Org1MSP'
 
 const notes = defineChaincode({

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { appendFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -7,10 +6,7 @@ import { loadConfigFile, type Network, prepareNetwork, startNetwork } from '@hed
 import { freePorts } from '@heddle/testkit'
 import { Child, type NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from './eventually.ts'
-
-const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
-const START_TIMEOUT_MS = 120_000
-const STOP_TIMEOUT_MS = 120_000
+import { HEDDLE, Processes } from './processes.ts'
 
 /** Returns the sum of a metric over the series whose labels contain `label`. */
 export type Metrics = (metric: string, label?: string) => number
@@ -22,25 +18,19 @@ export async function createNetworkFolder(prefix: string): Promise<string> {
   return mkdtemp(join(cache, `${prefix}-`))
 }
 
-/**
- * The nodes of a network with one channel, each in a `heddle node start` process whose output goes to `NODE.log`. A name such as `A+B` stands
- * for a process that runs several nodes.
- */
-export class NodeProcesses {
-  readonly folder: string
+/** The nodes of a network with one channel, each in a `heddle node start` process. A name such as `A+B` stands for a process that runs both. */
+export class NodeProcesses extends Processes {
   readonly orderers: readonly string[]
   readonly peers: readonly string[]
   readonly config: string
-  protected readonly children = new Map<string, Child>()
   protected readonly operationsPorts = new Map<string, number>()
   private readonly node: string
-  private readonly exits: string[] = []
   private readonly administrators: Network[] = []
 
   /** `node` is the Node program that runs the nodes and the commands. */
   constructor(folder: string, orderers: readonly string[], peers: readonly string[], node: string = process.execPath) {
+    super(folder)
     this.node = node
-    this.folder = folder
     this.orderers = orderers
     this.peers = peers
     this.config = join(folder, 'network.json')
@@ -51,10 +41,7 @@ export class NodeProcesses {
       const { heddle, config } = this.installationOf(name)
       const args = ['node', 'start', ...name.split('+').flatMap((node) => ['--node', node]), '--config', config, '--json']
       const { execArgv = [], ...options } = this.optionsOf(name)
-      const child = new Child(name, this.node, [...execArgv, heddle, ...args], { ...options, stderr: 'lines' })
-      this.children.set(name, child)
-      child.onLine((line) => appendFileSync(join(this.folder, `${name}.log`), `${line}\n`))
-      await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
+      await this.serve(name, [this.node, ...execArgv, heddle, ...args], options)
     })
     await Promise.all(starting)
   }
@@ -72,31 +59,6 @@ export class NodeProcesses {
         const response = await fetch(`http://127.0.0.1:${this.operationsPorts.get(name)}/readyz`)
         assert.equal(response.status, 200, await response.text())
       })
-  }
-
-  /** Sends SIGKILL to those of the nodes that run. */
-  async kill(...names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.end(name, 'SIGKILL')))
-  }
-
-  /** Sends SIGTERM. Fails unless the nodes exit cleanly, and no node has ever exited by itself. */
-  async stop(...names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.end(name, 'SIGTERM')))
-    assert.deepEqual(this.unexpectedExits, [])
-  }
-
-  /** A suspended node does not respond, but its connections stay open. */
-  suspend(...names: readonly string[]): void {
-    for (const name of names) this.children.get(name)!.signal('SIGSTOP')
-  }
-
-  resume(...names: readonly string[]): void {
-    for (const name of names) this.children.get(name)!.signal('SIGCONT')
-  }
-
-  /** Describes each process that has exited by itself, or has not stopped cleanly. */
-  get unexpectedExits(): string[] {
-    return [...this.exits, ...[...this.children.values()].flatMap((child) => (child.isRunning ? [] : child.describeExit()))]
   }
 
   /** Connects as the administrators and clients of all organizations. The connection ends with the network at the latest. */
@@ -134,7 +96,7 @@ export class NodeProcesses {
   }
 
   /** Waits until some peers, by default the running ones, have committed all blocks that were ordered, and returns their number. */
-  async settled(peers = this.peers.filter((peer) => this.children.has(peer))): Promise<number> {
+  async settled(peers = this.peers.filter((peer) => this.servers.has(peer))): Promise<number> {
     const height = await eventually('the orderers report their height', async () => {
       return Math.max(...(await Promise.all(this.orderers.map((name) => this.metric(name, 'heddle_order_height'))))) || false
     })
@@ -145,7 +107,7 @@ export class NodeProcesses {
 
   async close(keep: boolean): Promise<void> {
     for (const administrator of this.administrators.splice(0)) await administrator.stop()
-    await this.kill(...this.children.keys())
+    await this.kill(...this.servers.keys())
     if (!keep) await rm(this.folder, { recursive: true, force: true })
   }
 
@@ -183,14 +145,5 @@ export class NodeProcesses {
 
   protected optionsOf(_name: string): NodeOptions {
     return {}
-  }
-
-  private async end(name: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const child = this.children.get(name)
-    if (child === undefined) return
-    this.children.delete(name)
-    const wasRunning = child.isRunning
-    const status = await child.stop(signal, STOP_TIMEOUT_MS)
-    if (!wasRunning || status !== (signal === 'SIGTERM' ? 0 : signal)) this.exits.push(child.describeExit())
   }
 }

@@ -61,12 +61,12 @@ export class UpgradingConsortium extends NodeProcesses {
       await symlink(join(release, 'node_modules'), this.path(home, 'node_modules'), 'junction')
       const port = firstPort + nodes.length + i * PORTS_PER_ORGANIZATION
       const peers = name === 'Notary' ? 0 : 1
-      await this.run(home, `org init ${name} --port ${port} --peers ${peers} --orderers 1 --ordering ${this.ordering}`)
-      await this.run(home, `org export -o ../${name}.json`)
+      await this.runFor(home, `org init ${name} --port ${port} --peers ${peers} --orderers 1 --ordering ${this.ordering}`)
+      await this.runFor(home, `org export -o ../${name}.json`)
     }
     const bundles = ORGANIZATIONS.map((name) => `../${name}.json`).join(' ')
-    await this.run(ordererOf('Notary'), `channel found main ${bundles} --ordering ${this.ordering} -o ../main.block`)
-    for (const name of this.orderers) await this.run(name, 'channel join ../main.block')
+    await this.runFor(ordererOf('Notary'), `channel found main ${bundles} --ordering ${this.ordering} -o ../main.block`)
+    for (const name of this.orderers) await this.runFor(name, 'channel join ../main.block')
     for (const name of MEMBERS) {
       await cp(this.path(ordererOf(name)), this.path(peerOf(name)), { recursive: true })
       await cp(new URL('./chaincode.ts', import.meta.url), this.path(peerOf(name), 'chaincode.ts'))
@@ -80,7 +80,7 @@ export class UpgradingConsortium extends NodeProcesses {
     }
     await this.start(...nodes)
     await this.ready(...nodes)
-    for (const name of this.peers) await this.run(name, 'chaincode deploy')
+    for (const name of this.peers) await this.runFor(name, 'chaincode deploy')
   }
 
   configOf(node: string): string {
@@ -88,7 +88,7 @@ export class UpgradingConsortium extends NodeProcesses {
   }
 
   /** Runs a command of the release that a node has, in its folder, and returns the output. */
-  run(node: string, command: string): Promise<string> {
+  runFor(node: string, command: string): Promise<string> {
     const options = { cwd: this.path(node) }
     return Child.node(`at ${node}, \`heddle ${command}\``, this.path(node, HEDDLE), command.split(' '), options).output()
   }

@@ -89,10 +89,10 @@ describe.each(UPGRADES)('a consortium on %s is upgraded from %s under load', (or
 
   step('status finds no problem, and the ledgers of the stopped peers verify and are equal', async () => {
     const { peers, orderers } = consortium
-    for (const peer of peers) await eventually(`status succeeds at ${peer}`, () => consortium.run(peer, 'status'))
+    for (const peer of peers) await eventually(`status succeeds at ${peer}`, () => consortium.runFor(peer, 'status'))
     for (const node of [...peers, ...orderers]) await consortium.stop(node)
     const reports: VerifyReport[] = []
-    for (const peer of peers) reports.push(JSON.parse(await consortium.run(peer, `verify data/nodes/${peer} --json`)))
+    for (const peer of peers) reports.push(JSON.parse(await consortium.runFor(peer, `verify data/nodes/${peer} --json`)))
     expect(reports[0]).toMatchObject({ verified: true, firstBlock: 0, commitHashEqual: true, stateEqual: true })
     for (const report of reports) expect(report).toEqual(reports[0])
   })

@@ -47,7 +47,7 @@ export class BlockRepair {
     const { blocks, results, found } = deps
     const read = (at: number) => {
       signal.throwIfAborted()
-      return intactBlock(blocks, at)
+      return rereadBlock(blocks, at)
     }
     const intact = await read(number)
     if (intact !== undefined || number < (blocks.first ?? 0)) return intact
@@ -93,7 +93,7 @@ export async function configAfter(
 }
 
 /** Reads a block from the medium. Returns undefined if it is damaged. */
-export async function intactBlock(blocks: BlockStore, number: number): Promise<Block | undefined> {
+export async function rereadBlock(blocks: BlockStore, number: number): Promise<Block | undefined> {
   try {
     return await (blocks.reread?.(number) ?? blocks.get(number))
   } catch (error) {

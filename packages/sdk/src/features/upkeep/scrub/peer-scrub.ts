@@ -12,7 +12,7 @@ import { replay } from '@heddle/core/internal/validate/replay'
 import { SnapshotError } from '../../snapshots/errors.ts'
 import type { SnapshotReader } from '../../snapshots/snapshot-reader.ts'
 import { snapshotHash } from '../../snapshots/snapshot-writer.ts'
-import { type BlockRepairDeps, intactBlock } from './block-repair.ts'
+import { type BlockRepairDeps, rereadBlock } from './block-repair.ts'
 import { checkPrunedIds, hasUsedId } from './check-index.ts'
 import { replayCheckingReads } from './check-reads.ts'
 import { checkValuesExist, comparePage, compareValues, isHashes, keyDamaged } from './compare-states.ts'
@@ -86,7 +86,7 @@ export class PeerScrub implements LedgerScrub {
       if (first <= damaged && damaged <= last) return false
       await found(`the private data of blocks ${first} to ${last} was damaged; what is lost is fetched from other members`)
       for (let number = Math.max(first, pruned + 1); number <= last && number < ledger.height; number++) {
-        const block = await intactBlock(ledger.blocks, number)
+        const block = await rereadBlock(ledger.blocks, number)
         if (block === undefined) return false
         await this.checkPrivateData(block)
       }

@@ -3,7 +3,7 @@ import type { Block } from '@heddle/api/ledger'
 import { backoffDelay, type Metrics, messageOf, sleep } from '@heddle/api/utilities'
 import { isBlockDamage } from '@heddle/core/internal/commit/errors'
 import { keepAlive } from '@heddle/core/internal/concurrency/keep-alive'
-import { BlockRepair, type BlockRepairDeps, intactBlock } from './block-repair.ts'
+import { BlockRepair, type BlockRepairDeps, rereadBlock } from './block-repair.ts'
 import { checkIndex } from './check-index.ts'
 import { damagedStore, ScrubError, storeDamaged } from './errors.ts'
 import type { ScrubRecord } from './scrub-record.ts'
@@ -128,7 +128,7 @@ export class Scrubber {
   /** Reads a block from the medium, and repairs it if it is damaged. Returns undefined if that fails for now, or if it is pruned. */
   async read(number: number): Promise<Block | undefined> {
     const { blocks } = this.deps
-    return (await intactBlock(blocks, number)) ?? this.repairKnown(number).then(() => intactBlock(blocks, number))
+    return (await rereadBlock(blocks, number)) ?? this.repairKnown(number).then(() => rereadBlock(blocks, number))
   }
 
   /** Why the last repair has failed. */

@@ -6,7 +6,7 @@ import { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { checkReader } from '@heddle/core/internal/deliver/deliver-service'
 import { memberOf } from '@heddle/core/internal/order/member-of'
-import { type BlockRepairDeps, configAfter, intactBlock } from './block-repair.ts'
+import { type BlockRepairDeps, configAfter, rereadBlock } from './block-repair.ts'
 
 /**
  * Serves ranges of blocks until the service `deliver` is withdrawn. The node never says where its chain ends, so no recovery takes it for a
@@ -17,7 +17,7 @@ import { type BlockRepairDeps, configAfter, intactBlock } from './block-repair.t
  */
 export async function serveIntact(deps: BlockRepairDeps, isEndKnown: boolean): Promise<ChannelConfig | undefined> {
   const { channel, blocks, transport, clock } = deps
-  const read = (number: number) => intactBlock(blocks, number)
+  const read = (number: number) => rereadBlock(blocks, number)
   const configAt = async (number: number) => {
     const block = await read(number)
     return block && configAfter(block, read, deps).catch(() => undefined)
