@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: quorum of 2f+1 at five consenters',
     file: `${kit}/agreement/committee.ts`,
-    find: 'Math.ceil((ids.length + this.faults + 1) / 2)',
+    find: 'Math.ceil((ids.length + this.maxFaults + 1) / 2)',
     replace: '2 * this.faults + 1',
     focus: { nodes: 5 },
     seed: 0,
@@ -26,27 +26,32 @@ export const mutants: readonly Mutant[] = [
   {
     // The host refuses the blocks of the previous mutant at once. This one collects enough seals, so only twins expose it.
     name: 'bft: quorum of 2f+1 at five consenters, except for seals',
-    file: `${kit}/agreement/height.ts`,
-    find: 'this.seals = new Seals(context)',
-    replace: `this.seals = new Seals(context)
-    context = { ...context, committee: Object.assign(Object.create(context.committee), { quorum: 2 * context.committee.faults + 1 }) }`,
+    file: `${kit}/agreement/span.ts`,
+    find: 'this.store = new VoteStore(context,',
+    replace: `this.store = new VoteStore(
+      { ...context, committee: Object.assign(Object.create(context.committee), { quorum: 2 * context.committee.faults + 1 }) },`,
+    also: {
+      file: `${kit}/protocol/protocol-host.ts`,
+      find: 'this.quorum = committee.quorum',
+      replace: 'this.quorum = 2 * committee.faults + 1',
+    },
     focus: twins(5),
     seed: 4,
   },
   {
     name: 'bft: seal sent with the commit vote',
     file: `${kit}/protocol/own-votes.ts`,
-    find: '    this.sign(vote, false)\n',
+    find: '    this.sign(vote)\n',
     replace:
-      "    this.sign(vote, false)\n    if (step === 'commit') this.context.output.votes.push({ message: { type: 'seal', height: vote.height, value, nonce: UNSIGNED, signature: UNSIGNED } })\n",
+      "    this.sign(vote)\n    if (step === 'commit') this.context.output.votes.push({ message: { type: 'seal', height: vote.height, value, nonce: UNSIGNED, signature: UNSIGNED } })\n",
     focus: { nodes: 4, faults: ['honest', 'split'] },
     seed: 1,
   },
   {
     name: 'bft: decision on the seals of f consenters',
     file: `${kit}/agreement/seals.ts`,
-    find: '.length > this.context.committee.faults) this.decide',
-    replace: '.length >= this.context.committee.faults) this.decide',
+    find: 'count > this.context.committee.maxFaults) this.decide',
+    replace: 'count >= this.context.committee.maxFaults) this.decide',
     focus: attack('votes for an invented value'),
     seed: 0,
   },
@@ -177,7 +182,7 @@ export const mutants: readonly Mutant[] = [
     file: replica,
     find: 'this.core.propose(digest, batch)',
     replace: `const twice = { ...batch, envelopes: [...batch.envelopes, batch.envelopes[0]], ids: [...batch.ids, batch.ids[0]] }
-    const { dataHash } = this.deps.host.draft(this.parentOf(latest.number), batch.isConfig ? batch : twice, new Uint8Array(0)).header
+    const { dataHash } = this.deps.host.draft(this.tip, batch.isConfig ? batch : twice, new Uint8Array(0)).header
     this.core.propose(asBuffer(dataHash).toString('hex'), batch.isConfig ? batch : twice)`,
     focus: { nodes: 4, faults: ['honest'] },
     seed: 0,

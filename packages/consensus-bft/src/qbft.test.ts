@@ -58,7 +58,7 @@ class Node {
   receive(senders: number | number[], claim: Claim): string[] {
     const message = { value: undefined, lockRound: undefined, proof: [], ...claim, height: 1, signature: UNSIGNED, ids: [] }
     for (const from of [senders].flat()) this.consenter.receive(from, { ...message, type: 'vote' })
-    const { missing } = this.consenter
+    const [missing] = this.consenter.missing
     if (missing !== undefined && this.getsBatches)
       this.consenter.receive(1, { type: 'batch', height: 1, value: missing, ids: [] })
     return this.sent.splice(0)

@@ -249,8 +249,7 @@ it('counts the actions of a replay that are not possible', async () => {
   expect(await fuzzProtocol(pluginOf(['vote'], oneRound), { replay })).toMatchObject({ skipped: 1, violations: [] })
 })
 
-it('only warns of a stall that needs a vote to be lost for good', async () => {
-  // The host repeats the votes of the last two rounds, so these consenters leave their votes behind.
+it('reports no stall if the lost votes are of an old round, because the host repeats those too', async () => {
   const plugin = pluginOf(['vote', 'later'], (host) => ({
     ...oneRound(host),
     receive(vote) {
@@ -261,7 +260,7 @@ it('only warns of a stall that needs a vote to be lost for good', async () => {
     },
   }))
   const replay = scheduleOf(deliver(2, 1, 'proposal'), deliver(3, 1, 'proposal'), { type: 'heal', isLossy: true })
-  expect(await fuzzProtocol(plugin, { replay })).toMatchObject({ violations: [], warnings: [{ checker: 'progress' }] })
+  expect(await fuzzProtocol(plugin, { replay })).toMatchObject({ violations: [], skipped: 0 })
 })
 
 it.each<[string, Parameters<typeof fuzzProtocol>]>([
@@ -273,7 +272,7 @@ it.each<[string, Parameters<typeof fuzzProtocol>]>([
     'not a schedule',
     [template, { replay: scheduleOf({ type: 'forge', at: 1, vote: { ...voteOf(4, 'A' as Value), proof: [] } }) }],
   ],
-  ['fewer than a third', [template, { replay: { ...scheduleOf(), faulty: [3, 4] } }]],
+  ['fewer than one in 3', [template, { replay: { ...scheduleOf(), faulty: [3, 4] } }]],
 ])('refuses with "%s"', async (message, args) => {
   await expect(fuzzProtocol(...args)).rejects.toThrow(message)
 })

@@ -87,9 +87,14 @@ export function readConsenters(
  * consenter when its certificate is renewed for the same key.
  */
 export function findConsenter(config: Pick<OrderingConfig, 'consenters'>, identity: Uint8Array): ConsenterInfo | undefined {
-  const key = consenterKey(identity)
-  return config.consenters.find((each) => consenterKey(each.identity) === key)
+  const { consenters } = config
+  if (!indexes.has(consenters))
+    indexes.set(consenters, new Map(consenters.toReversed().map((each) => [consenterKey(each.identity), each])))
+  return indexes.get(consenters)!.get(consenterKey(identity))
 }
+
+/** Each message needs a lookup, and the number of messages grows with the number of consenters. */
+const indexes = new WeakMap<readonly ConsenterInfo[], ReadonlyMap<string, ConsenterInfo>>()
 
 /** Identifies a SerializedIdentity by its MSP and public key, or by all of its bytes if it is not an X.509 identity. */
 export function consenterKey(identity: Uint8Array): string {

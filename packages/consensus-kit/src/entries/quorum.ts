@@ -1,6 +1,7 @@
 // `@heddle/consensus-kit/quorum`: the engine for Byzantine protocols. It is an entry of its own, so that other plugins do not load it.
 
 export { BftError } from '../quorum/errors.ts'
+export type { Link } from '../quorum/format/links.ts'
 export {
   type EnvelopeMessage,
   type EnvelopePiece,
@@ -17,6 +18,7 @@ export type { BlockValue } from '../quorum/format/values.ts'
 export { MAX_CONSENTERS, MIN_CONSENTERS } from '../quorum/limits.ts'
 export { type BftOptions, type BftTimeouts, bftMetadata, bftOptionsSchema, DEFAULT_TIMEOUTS } from '../quorum/options.ts'
 export {
+  type ChainedOrderingOptions,
   type OrderingFromQuorumOptions,
   orderingFromQuorum,
   type QuorumConsenter,
@@ -24,6 +26,10 @@ export {
 export type { DetachedConsenter, DetachedSeat } from '../quorum/protocol/detached-consenter.ts'
 export type {
   Certificate,
+  ChainHost,
+  ChainProposal,
+  LinkDraft,
+  LinkPosition,
   Proposal,
   ProposalDraft,
   QuorumHost,

@@ -3,6 +3,14 @@ export const MIN_CONSENTERS = 4
 /** Bounds the signatures in a certificate. */
 export const MAX_CONSENTERS = 256
 
+/**
+ * The most blocks that one instance of a chained protocol agrees on, and so the most that a chain holds beyond its last final block. Each
+ * new instance waits for the previous one's finality, which costs about one round. A restored consenter sits out up to this many more blocks.
+ */
+export const CHAINED_SPAN_BLOCKS = 16
+/** Bounds the links in the answer to a request for a value. */
+export const MAX_LINKS_PER_MESSAGE = 64
+
 /** A message that is more heights ahead than this is dropped. A consenter that lags so far fetches blocks instead. */
 export const MAX_HEIGHTS_AHEAD = 64
 
@@ -10,6 +18,8 @@ export const MAX_HEIGHTS_AHEAD = 64
 export const MAX_STEP_BYTES = 32
 /** A protocol's votes are repeated, and a missing batch is requested, this many times per round timeout. */
 export const RESENDS_PER_TIMEOUT = 4
+/** Beside the last two rounds, each repetition includes this many earlier ones, and the next repetition goes on with older ones. */
+export const OLDER_ROUNDS_PER_RESEND = 4
 /** The round timeouts for which a round is extended while its batch is arriving. After them, any leader is replaced. */
 export const MAX_EXTENSION_TIMEOUTS = 4
 /** The verdicts on this many signatures of votes are remembered. */
@@ -74,8 +84,8 @@ export const FALSE_CLAIM_MAX_BACKOFF_MS = 60_000
 export const DIRECT_FETCH_AFTER_MS = 1000
 
 /**
- * How far a restored consenter may have voted beyond the last block of a correct witness, which the host has fetched. A consenter has at most
- * two heights open. So its votes end two heights after its last block, and whichever consenter sealed that block had synced the one two
- * heights before.
+ * How far beyond the last block of a correct witness a span can begin in which a restored consenter has voted. The host has fetched that
+ * block. A consenter opens a span at most two heights after its own last block, and whichever consenter sealed that block had synced the one
+ * two heights before. Rounds, locks and chains end with their span, so the consenter may vote in every span that begins later.
  */
 export const MAX_VOTE_LEAD = 4

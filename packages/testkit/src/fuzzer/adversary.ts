@@ -1,7 +1,7 @@
 import type { Rng } from '../simulator/rng.ts'
 import type { DetachedCluster } from './cluster.ts'
 import { Forger, type Slot } from './forger.ts'
-import { type Ballot, keyOf, statementOf } from './schedule.ts'
+import { type Ballot, blockOf, keyOf, statementOf } from './schedule.ts'
 import { Twins } from './twins.ts'
 
 /** Correct consenters whom the adversary treats alike. */
@@ -34,7 +34,8 @@ export interface Habits {
 }
 
 /** Returns what the deciding round of a run shows. */
-export function habitsOf({ sent, leaders }: DetachedCluster): Habits {
+export function habitsOf({ sent, leaders, correct, isChained }: DetachedCluster): Habits {
+  if (isChained) return { decidingStep: correct.values().next().value!.decidingStep, announcements: new Map() }
   const [deciding] = sent.find(({ step }) => step === 'decision')?.proof ?? []
   const votes = sent.filter(({ step, round }) => round === deciding?.round && step !== 'proposal' && step !== 'decision')
   const alone = [...Map.groupBy(votes, ({ step }) => step).values()].filter((all) =>
@@ -88,15 +89,41 @@ export class RandomAdversary {
     this.pauses = rng.pick([0, 0, 0, 0.1])
   }
 
-  /** @throws what `DetachedCluster.act` throws */
-  play(): void {
+  /**
+   * @param splits whether the attack ends with the first faulty leader, which gives each group of correct consenters another proposal
+   * @throws what `DetachedCluster.act` throws
+   */
+  play(splits: boolean): void {
     this.regroup()
     for (const rounds = this.seeksStall ? this.rng.int(1, 4) : this.rng.int(3, 7); this.round < rounds; this.round++) {
+      if (splits && this.cluster.isFaulty(this.cluster.leaders.get(this.round)!)) {
+        this.split()
+        return
+      }
       this.temper = this.drawTemper()
       this.playRound()
       this.forger.aim()
     }
     if (!this.seeksStall) this.reveal()
+  }
+
+  /** The groups have any sizes, and one may get nothing, because a protocol's thresholds are not known. */
+  private split(): void {
+    const { cluster, forger, rng, round } = this
+    const leader = cluster.leaders.get(round)!
+    const model = round === 0 ? { signer: leader, step: 'proposal', round, lockRound: undefined, proof: [] } : undefined
+    const invent = (variant: number): Ballot =>
+      forger.chained(model ? { ...model, value: blockOf(leader, round, variant) } : forger.invent(leader, 'proposal', round))
+    const proposals = [...Array.from({ length: rng.int(2, 3) }, (_, i) => invent(i)), ...(rng.chance(0.5) ? [undefined] : [])]
+    const sides = Map.groupBy(cluster.correct.keys(), () => rng.pick(proposals))
+    this.groups = [...sides.values()]
+    this.outsiders = []
+    for (const [proposal, group] of sides) if (proposal !== undefined) this.show([proposal], group)
+    // The faulty consenters may also back each side for a step or two.
+    for (let steps = rng.pick([0, 0, 1, 2]); steps > 0; steps--) {
+      const slot = forger.nextFresh(round)
+      for (const group of this.groups) if (slot !== undefined && rng.chance(0.7)) this.tell(slot, group, 0)
+    }
   }
 
   private drawTemper(): Temper {
@@ -232,7 +259,7 @@ export class RandomAdversary {
   /** Offers one forged vote to all groups, or two that contradict each other. */
   private offer(forge: () => Ballot): void {
     const { rng } = this
-    const votes = Array.from({ length: rng.pick([1, 1, 2]) }, forge)
+    const votes = Array.from({ length: rng.pick([1, 1, 2]) }, () => this.forger.chained(forge()))
     for (const group of this.groups) {
       if (rng.chance(this.temper.haste)) this.timeOut(group)
       if (!rng.chance(group === this.outsiders ? 0.5 : this.temper.loss)) this.show([rng.pick(votes)], group)
@@ -321,14 +348,16 @@ export class RandomAdversary {
   private reveal(): void {
     const { cluster, forger, rng } = this
     const all = forger.certificates()
-    const values = new Set(all.map(([vote]) => vote!.value).filter((value) => value !== undefined))
-    if (values.size < 2) return
-    const hidden = rng.shuffle([...values].filter((value) => ![...cluster.decisions.values()].includes(value)))
+    const { proposals, decisions } = cluster
+    const values = [...new Set(all.map(([vote]) => vote!.value).filter((value) => value !== undefined))]
+    const tips = values.filter((value) => !values.some((other) => other !== value && proposals.extends(other, value)))
+    if (tips.length < 2) return
+    const hidden = rng.shuffle(tips.filter((value) => ![...decisions.values()].includes(value)))
     const listeners = rng
       .shuffle([...cluster.correct.keys()])
       .sort((a, b) => +cluster.decisions.has(a) - +cluster.decisions.has(b))
     for (const [i, value] of hidden.slice(0, listeners.length).entries())
-      for (const votes of all.filter(([vote]) => (vote!.value ?? value) === value)) {
+      for (const votes of all.filter(([vote]) => proposals.extends(value, vote!.value ?? value))) {
         // Quotes count even if their signers have told this consenter something else.
         const carrier = forger.echo(cluster.setup.faulty[0]!, { ...votes[0]!, step: 'decision', proof: votes })
         this.show([...votes.map((vote) => ({ ...statementOf(vote), proof: [] })), carrier], [listeners[i]!])

@@ -2,6 +2,7 @@ import type { DetachedConsenter, DetachedSeat, HeightMessage, QuorumConsenter, V
 import { quorumWire, UNSIGNED } from '@heddle/consensus-kit/quorum'
 import { Rng } from '../simulator/rng.ts'
 import { copyOf, heal, type Transit } from './progress.ts'
+import { Proposals } from './proposals.ts'
 import { type Action, type Ballot, blockOf, keyOf, type Schedule, type Statement, statementOf } from './schedule.ts'
 
 /** A vote of a correct consenter. Without `to`, it is for all. */
@@ -29,7 +30,7 @@ export class Breach extends Error {
 }
 
 /** Returns a vote as a message. It shares nothing with the vote, because a protocol may change what it receives. */
-export function messageOf({ step, round, value, lockRound, proof }: Ballot, height: number): HeightMessage {
+export function messageOf({ step, round, value, lockRound, proof, link }: Ballot, height: number): HeightMessage {
   const quotes = proof.map(({ signer, step, round, value, lockRound }) => ({
     signer,
     step,
@@ -38,7 +39,18 @@ export function messageOf({ step, round, value, lockRound, proof }: Ballot, heig
     lockRound,
     signature: UNSIGNED,
   }))
-  return { type: 'vote', height, step, round, value, lockRound, signature: UNSIGNED, proof: quotes, ids: [] }
+  return {
+    type: 'vote',
+    height,
+    step,
+    round,
+    value,
+    lockRound,
+    signature: UNSIGNED,
+    proof: quotes,
+    ids: [],
+    ...(link && { links: [link] }),
+  }
 }
 
 /** Lets time pass until the next timer of a consenter expires, if it has one. Returns the ticks that were skipped. */
@@ -61,7 +73,9 @@ export class DetachedCluster {
   readonly actions: Action[] = []
   /** The votes of the correct consenters, in the order in which they were first sent. */
   readonly sent: SentVote[] = []
+  /** The last decision of each consenter. */
   readonly decisions = new Map<number, Value>()
+  readonly proposals = new Proposals()
   /** The leader of each round that a correct consenter has been in. */
   readonly leaders = new Map<number, number>()
   /** The ticks that have passed, on all clocks together. Two runs of one schedule must agree on them. */
@@ -77,7 +91,6 @@ export class DetachedCluster {
   private readonly sentByKey = new Map<string, SentVote>()
   /** The votes of correct consenters that a faulty one has received, on their own or as quotes. */
   private readonly overheard = new Map<string, Statement>()
-  private readonly proposed = new Set<Value | undefined>()
   /** The messages on their way. Until the network heals, there are none. */
   private inTransit: Transit[] | undefined
 
@@ -94,6 +107,15 @@ export class DetachedCluster {
 
   get steps(): readonly string[] {
     return this.protocol.steps
+  }
+
+  get isChained(): boolean {
+    return this.protocol.isChained
+  }
+
+  /** The last height that the consenters can agree on. */
+  get lastHeight(): number {
+    return this.correct.values().next().value!.lastHeight
   }
 
   /** Creates a consenter that runs the protocol. */
@@ -150,16 +172,15 @@ export class DetachedCluster {
     if (consenter === undefined || !this.isPossible(action, consenter, vote)) return
     this.actions.push(action)
     this.observer?.acts(action, vote)
-    if (vote?.step === 'proposal') this.proposed.add(vote.value)
+    if (vote?.step === 'proposal') this.proposals.add(vote.value!, vote.link)
+    if (vote?.step === 'proposal' && vote.invented !== undefined) this.proposals.add(vote.link!.parent!, vote.invented)
     if (vote !== undefined) consenter.receive(vote.signer, messageOf(vote, this.setup.height))
     else if (action.type === 'restart') consenter.start()
     else if (action.type === 'suspect') consenter.tick(true)
     else if (action.type === 'timeout') this.ticks += timeOut(consenter)
     else consenter.setPaused(action.type === 'pause')
-    // A leader needs the batch of the value that it proposes again, and any consenter may send it one.
-    const { missing } = consenter
-    if (missing !== undefined && this.proposed.has(missing))
-      consenter.receive(this.setup.faulty[0]!, { type: 'batch', height: this.setup.height, value: missing, ids: [] })
+    this.proposals.supply(consenter, this.setup.faulty[0]!, this.setup.height)
+    this.watchChains()
     this.leaders.set(consenter.round, consenter.leader)
   }
 
@@ -172,13 +193,12 @@ export class DetachedCluster {
     if (type === 'suspect') return consenter.leader !== at
     if (type === 'deliver') return vote !== undefined && vote.signer !== at && ((vote as SentVote).to ?? at) === at
     if (type !== 'forge') return true
-    const { signer, step, value, proof } = vote!
+    const { signer, step, value, proof, link, invented } = vote!
     if (!this.isFaulty(signer) || !proof.every((quote) => this.canQuote(quote))) return false
     // The host drops a vote that is not well formed. A proposal also needs a batch, which the adversary must have seen or built.
-    return (
-      step !== 'proposal' ||
-      (value !== undefined && (this.proposed.has(value) || this.isFaulty(quorumWire.fromValue(value).proposer)))
-    )
+    if (step !== 'proposal') return true
+    if (this.isChained) return this.proposals.canBuild(value, link, invented)
+    return value !== undefined && (this.proposals.has(value) || this.isFaulty(quorumWire.fromValue(value).proposer))
   }
 
   private heal(action: Action & { type: 'heal' }): void {
@@ -186,7 +206,8 @@ export class DetachedCluster {
     this.observer?.acts(action, undefined)
     const late = action.isLossy ? [] : this.sent
     this.inTransit = late.map((vote) => ({ from: vote.signer, to: vote.to, message: messageOf(vote, this.setup.height) }))
-    const { ticks, stall } = heal(this.correct, this.inTransit, () => {
+    const { ticks, stall } = heal(this, this.inTransit, () => {
+      this.watchChains()
       this.returnedAt = performance.now()
     })
     this.ticks += ticks
@@ -196,25 +217,32 @@ export class DetachedCluster {
 
   private send(from: number, message: HeightMessage, to: number | undefined): void {
     this.inTransit?.push({ from, to, message: copyOf(message) })
-    if (message.type === 'seal') this.decide(from, message.value)
+    if (message.type === 'seal' && !this.isChained) this.decide(from, message.value)
     if (message.type !== 'vote') return
     const { step, round, value, lockRound } = message
     const key = keyOf({ signer: from, step, round })
     if (this.sentByKey.has(key)) return
-    const vote = { signer: from, step, round, value, lockRound, proof: message.proof.map(statementOf), to }
+    const link = message.links?.[0]
+    const vote = { signer: from, step, round, value, lockRound, proof: message.proof.map(statementOf), to, ...(link && { link }) }
     this.sent.push(vote)
     this.sentByKey.set(key, vote)
     this.observer?.sends(vote)
-    if (step === 'proposal') this.proposed.add(value)
+    if (step === 'proposal') this.proposals.add(value!, link)
     if (to === undefined || this.isFaulty(to)) for (const each of [vote, ...vote.proof]) this.overheard.set(keyOf(each), each)
   }
 
-  /** A decision counts once the consenter has signed the block. A crash can undo it until then. */
+  /** Seals would show a fork of chains only in the two lowest blocks, so their decisions count at once. */
+  private watchChains(): void {
+    for (const [id, { final }] of this.isChained ? this.correct : [])
+      if (final !== undefined && !this.proposals.extends(this.decisions.get(id), final)) this.decide(id, final)
+  }
+
+  /** A decision for one block counts once the consenter has signed it. A crash can undo it until then. */
   private decide(consenter: number, value: Value): void {
     if (this.decisions.get(consenter) === value) return
     this.observer?.decides(consenter, value)
     for (const [other, decided] of this.decisions)
-      if (decided !== value)
+      if (this.proposals.conflict(decided, value))
         throw new Breach('one decision', `consenter ${consenter} decides ${value}, but consenter ${other} has decided ${decided}`)
     this.decisions.set(consenter, value)
   }

@@ -98,7 +98,7 @@ class Narrator implements Observer {
       const heading = `${String(i + 1).padStart(3)}. ${action}${senders.length > 0 ? ` from ${senders.join(', ')}` : ''}`
       return [heading, ...effects.map((effect) => `       ${effect}`)]
     })
-    const message = this.named(raw)
+    const message = this.named(raw, false)
     this.draw('checker', 'violation', `${checker}: ${message}`)
     const cast = `The consenters ${consenters.join(', ')} work on block ${height}. Faulty: ${faulty.join(', ')}.`
     const nodes = consenters.map((id) => ({ name: String(id), isFaulty: faulty.includes(id) }))
@@ -131,21 +131,23 @@ class Narrator implements Observer {
     this.events.push({ time: this.steps.length, actor: String(actor), type, text: this.named(text), ...more })
   }
 
-  private named(text: string): string {
+  private named(text: string, isClipped = true): string {
     const { names } = this
     const nameOf = (value: string): string => {
       if (!names.has(value))
         names.set(value, `${String.fromCharCode(65 + (names.size % 26))}${Math.floor(names.size / 26) || ''}`)
       return names.get(value)!
     }
-    return clip(text.replace(VALUE, nameOf))
+    const named = text.replace(VALUE, nameOf)
+    return isClipped ? clip(named) : named
   }
 }
 
-function describe(vote: Statement & { readonly proof?: readonly Statement[] }, withProof = true): string {
-  const { step, round, value = 'nil', lockRound, proof = [] } = vote
+function describe(vote: Statement & Partial<Ballot>, withProof = true): string {
+  const { step, round, value = 'nil', lockRound, proof = [], link } = vote
+  const parent = link === undefined ? '' : ` on ${vote.invented ? 'an invented ' : ''}${link.parent ?? 'no parent'}`
   const quotes = withProof && proof.length > 0 ? ` quoting ${describeAll(proof)}` : ''
-  return `${step}(round ${round}, ${value}${lockRound === undefined ? '' : `, lockRound ${lockRound}`})${quotes}`
+  return `${step}(round ${round}, ${value}${parent}${lockRound === undefined ? '' : `, lockRound ${lockRound}`})${quotes}`
 }
 
 function describeAll(votes: readonly Statement[]): string {

@@ -1,4 +1,4 @@
-import type { Value } from '@heddle/consensus-kit/quorum'
+import { type Link, quorumWire, type Value } from '@heddle/consensus-kit/quorum'
 import { quorumOf } from '../simulator/byzantine/plan.ts'
 import type { Rng } from '../simulator/rng.ts'
 import type { DetachedCluster } from './cluster.ts'
@@ -53,19 +53,46 @@ export class Forger {
   /** Chooses the target: the first decision, or else the latest certificate in the deciding step. */
   aim(): void {
     const isDeciding = ([vote]: Statement[]): boolean => vote!.step === this.decidingStep && vote!.value !== undefined
-    this.target = this.cluster.sent.find(({ step }) => step === 'decision') ?? this.certificates().findLast(isDeciding)?.[0]
+    this.target = this.decision() ?? this.certificates().findLast(isDeciding)?.[0]
+  }
+
+  /**
+   * Turns a forged proposal into one of a chained protocol. Where a protocol for one block proposes a value again, a chain extends it, and a
+   * new value begins a new chain.
+   */
+  chained(vote: Ballot): Ballot {
+    const { cluster, rng } = this
+    const { signer: proposer, step, round, value } = vote
+    if (!cluster.isChained || step !== 'proposal') return vote
+    // Only the forger knows the link of a twin's proposal.
+    const named = vote.link && quorumWire.valueOfLink(vote.link) === value ? vote.link : cluster.proposals.linkOf(value)
+    if (named?.round === round && named.proposer === proposer && rng.chance(0.7))
+      return { ...vote, link: named, invented: undefined }
+    const parent = named !== undefined && named.round >= round ? named.parent : named && value
+    if (round === 0 || !rng.chance(0.15)) {
+      const link = this.linkOn(parent, proposer, round)
+      return { ...vote, value: quorumWire.valueOfLink(link), link, invented: undefined }
+    }
+    // Nobody has voted for this parent, which claims the place of a real link.
+    const real = cluster.proposals.linkOf(this.target?.value)
+    const place = real !== undefined && real.round < round && rng.chance(0.5) ? real : { parent: real?.parent, round: round - 1 }
+    const invented = this.linkOn(place.parent, proposer, place.round)
+    const link = this.linkOn(quorumWire.valueOfLink(invented), proposer, round, invented)
+    return { ...vote, value: quorumWire.valueOfLink(link), link, invented }
   }
 
   /** Returns whether the votes of a slot are for the target. */
   isFor(slot: Slot): boolean {
-    return this.target !== undefined && slot.every(({ value }) => value === this.target!.value)
+    return this.target !== undefined && slot.every(({ value }) => this.carriesTarget(value))
   }
 
   /** Returns whether more than f correct consenters vote against the target, in a later round. */
   isRival(slot: Slot): boolean {
     const { target, cluster } = this
     if (target === undefined || slot[0]!.round <= target.round) return false
-    const against = slot.filter(({ signer, value = target.value }) => value !== target.value && !cluster.isFaulty(signer))
+    const against = slot.filter(
+      ({ signer, value = target.value }) => cluster.proposals.conflict(value, target.value) && !cluster.isFaulty(signer),
+    )
     return against.length > cluster.setup.faulty.length
   }
 
@@ -118,7 +145,7 @@ export class Forger {
     const { rng } = this
     const isBluff = rng.chance(0.25)
     const backing = isBluff || rng.chance(0.55) ? this.anyCertificate(round, isBluff || rng.chance(0.15)) : []
-    const rivals = [...this.values].filter((each) => each !== undefined && each !== this.target?.value)
+    const rivals = [...this.values].filter((each) => each !== undefined && !this.carriesTarget(each))
     const unbacked = (rng.chance(0.4) && this.anyOf(rivals)) || blockOf(signer, round, rng.int(0, 2))
     const value = isBluff ? unbacked : (backing[0]?.value ?? unbacked)
     const lockRound = rng.chance(backing.length > 0 ? 0.6 : 0.4) ? backing[0]?.round : this.anyRound(round)
@@ -160,6 +187,29 @@ export class Forger {
   /** Adds the same vote by each faulty consenter to some equal votes. */
   withFaulty(votes: readonly Statement[]): Statement[] {
     return votes.length === 0 ? [] : [...votes, ...this.cluster.setup.faulty.map((signer) => ({ ...votes[0]!, signer }))]
+  }
+
+  private linkOn(
+    parent: Value | undefined,
+    proposer: number,
+    round: number,
+    known = this.cluster.proposals.linkOf(parent),
+  ): Link {
+    const before = known?.number ?? this.cluster.setup.height - 1
+    const block = before < this.cluster.lastHeight ? blockOf(proposer, round, this.rng.int(0, 3)) : undefined
+    return { parent, round, proposer, block, number: block === undefined ? before : before + 1 }
+  }
+
+  /** Returns a vote for the first decided value or, in a chain, for the last one. */
+  private decision(): Statement | undefined {
+    const { sent, decisions, isChained } = this.cluster
+    if (!isChained) return sent.find(({ step }) => step === 'decision')
+    const decided = new Set<Value | undefined>(decisions.values())
+    return sent.findLast(({ value }) => decided.has(value))
+  }
+
+  private carriesTarget(value: Value | undefined): boolean {
+    return this.cluster.proposals.extends(value, this.target?.value)
   }
 
   private catchUp(): void {
@@ -205,8 +255,9 @@ export class Forger {
 
   /** Only a value other than the target can cause a fork, so it is preferred. */
   private anyCertificate(round: number, mayBeTarget = this.rng.chance(0.2)): Statement[] {
-    const avoided = mayBeTarget ? undefined : this.target?.value
-    const all = this.certificates().filter(([vote]) => ![undefined, avoided].includes(vote!.value) && vote!.round <= round)
+    const suits = ({ value, round: of }: Statement) =>
+      value !== undefined && of <= round && (mayBeTarget || !this.carriesTarget(value))
+    const all = this.certificates().filter(([vote]) => suits(vote!))
     return (this.rng.chance(0.3) ? all.at(-1) : this.anyOf(all)) ?? []
   }
 

@@ -1,5 +1,5 @@
 import type { Plugin } from '@heddle/api/utilities'
-import { MIN_CONSENTERS, type QuorumConsenter } from '@heddle/consensus-kit/quorum'
+import type { QuorumConsenter } from '@heddle/consensus-kit/quorum'
 import { checked, Fixture, type PluginOptions } from '../conformance/fixture.ts'
 import { progress } from '../wait.ts'
 import { checkSchedule, type Schedule } from './schedule.ts'
@@ -41,13 +41,13 @@ export interface FuzzReport<F = Finding> {
   readonly skipped?: number | undefined
   /** The violation that has ended the search, and then the first stall, as far as there are any. */
   readonly violations: readonly F[]
-  /** The first stall that occurs only if votes between correct consenters are lost for good, if there is one. */
-  readonly warnings: readonly F[]
+  /** Always empty: every finding is a violation. */
+  readonly warnings: readonly never[]
 }
 
 /**
  * Searches for bugs in a protocol on `orderingFromQuorum`, on the calling thread. In each schedule, an adversary controls the messages,
- * the timers, the restarts and f faulty consenters for a few rounds. The correct consenters must not decide different values, break a rule
+ * the timers, the restarts and f faulty consenters for a few rounds. The correct consenters must not decide different values or chains, break a rule
  * of the host or throw, and they must all decide once the adversary has stopped.
  *
  * @example
@@ -61,8 +61,8 @@ export async function fuzzProtocol(plugin: Plugin<'ordering', never>, options: F
   const protocol = await requireProtocol(plugin, options.options)
   // A conformance rule has a deadline, which each batch extends.
   const worker = (batch: Batch) => search(protocol, batch).finally(progress)
-  const { violations, warnings, ...report } = await searchOn([worker], plugin, options)
-  return { ...report, violations: violations.map(withoutDiagram), warnings: warnings.map(withoutDiagram) }
+  const report = await searchOn([worker], plugin, protocol, options)
+  return { ...report, violations: report.violations.map(withoutDiagram) }
 }
 
 export function withoutDiagram({ diagram: _, ...finding }: Drawn): Finding {
@@ -97,31 +97,29 @@ export async function requireProtocol(plugin: AnyOrderingPlugin, options: Plugin
 export async function searchOn(
   workers: readonly ((batch: Batch) => Promise<BatchResult>)[],
   plugin: AnyOrderingPlugin,
+  { consentersPerFault }: Pick<QuorumConsenter, 'consentersPerFault'>,
   options: FuzzOptions,
 ): Promise<FuzzReport<Drawn>> {
   const { seed = 0, seconds = Number.MAX_SAFE_INTEGER, replay } = options
   let limit = replay ? 1 : (options.schedules ?? (options.seconds === undefined ? DEFAULT_SCHEDULES : Number.MAX_SAFE_INTEGER))
   if (!(limit >= 1 && seconds > 0)) throw new RangeError('the limits of the search must be positive')
-  if (replay !== undefined) checkSchedule(replay)
-  const sizes = sizesOf(plugin, options.consenters)
+  if (replay !== undefined) checkSchedule(replay, consentersPerFault)
+  const sizes = sizesOf(plugin, consentersPerFault, options.consenters)
   const started = performance.now()
   const timeLeftMs = (): number => seconds * 1000 - (performance.now() - started)
   let [next, schedules] = [0, 0]
   let skipped: number | undefined
   let violation: Drawn | undefined
   let stall: Drawn | undefined
-  let warning: Drawn | undefined
   const work = async (worker: (typeof workers)[number]): Promise<void> => {
     while (next < limit && violation === undefined && timeLeftMs() > 0) {
       const from = next
       next = Math.min(limit, from + BATCH_SCHEDULES)
-      const healing = stall ? 'never' : warning ? 'reliable' : 'lossy'
-      const result = await worker({ seed, from, to: next, timeLeftMs: timeLeftMs(), sizes, healing, replay })
+      const result = await worker({ seed, from, to: next, timeLeftMs: timeLeftMs(), sizes, heals: stall === undefined, replay })
       schedules += result.schedules
       skipped = result.skipped
       if (result.violation?.checker !== 'progress') violation ??= result.violation
       else [stall, limit] = [stall ?? result.violation, Math.min(limit, next + SCHEDULES_AFTER_STALL)]
-      warning ??= result.warning
     }
   }
   await Promise.all(workers.map(work))
@@ -131,13 +129,13 @@ export async function searchOn(
     seconds: elapsed,
     ...(skipped !== undefined && { skipped }),
     violations: [violation, stall].filter((each) => each !== undefined),
-    warnings: warning ? [warning] : [],
+    warnings: [],
   }
 }
 
-function sizesOf({ name, capabilities }: AnyOrderingPlugin, wanted: number | undefined): number[] {
+function sizesOf({ name, capabilities }: AnyOrderingPlugin, consentersPerFault: number, wanted: number | undefined): number[] {
   const [min, max] = [
-    Math.max(MIN_CONSENTERS, capabilities.nodes.min),
+    Math.max(consentersPerFault + 1, capabilities.nodes.min),
     Math.min(MAX_CONSENTERS, capabilities.nodes.max ?? MAX_CONSENTERS),
   ]
   const sizes = (wanted === undefined ? SIZES : [wanted]).filter((size) => Number.isInteger(size) && size >= min && size <= max)

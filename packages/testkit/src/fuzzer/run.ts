@@ -81,13 +81,11 @@ export function replay(protocol: QuorumConsenter, schedule: Schedule, options?: 
 function failureOf(error: unknown): RunFailure {
   if (error instanceof Breach) return { checker: error.checker, message: error.message }
   const { code, data, stack } = Object(error)
-  const isRule = code === 'ORDER_PROTOCOL_VIOLATION'
+  if (code === 'ORDER_PROTOCOL_VIOLATION') return { checker: data.rule, message: (error as Error).message }
   // The first frame outside the host is the line of the protocol that the author has to look at.
   const frame = String(stack)
     .match(/^ +at (?!.*(?:node:|(?:consensus-kit|testkit)[/\\](?:src|dist)[/\\])).*[/\\].*:\d+\)?$/m)?.[0]
     .trim()
-  const message = isRule
-    ? (error as Error).message
-    : `the protocol throws ${typeof stack === 'string' ? String(error) : inspect(error)}`
-  return { checker: isRule ? data.rule : 'error', message: frame === undefined ? message : `${message}, ${frame}` }
+  const message = `the protocol throws ${typeof stack === 'string' ? String(error) : inspect(error)}`
+  return { checker: 'error', message: frame === undefined ? message : `${message}, ${frame}` }
 }

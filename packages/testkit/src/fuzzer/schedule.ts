@@ -1,5 +1,4 @@
-import { quorumWire, type Value, type Vote } from '@heddle/consensus-kit/quorum'
-import { toleratedFaults } from '../simulator/byzantine/plan.ts'
+import { type Link, quorumWire, type Value, type Vote } from '@heddle/consensus-kit/quorum'
 
 /** A vote without its signature. */
 export type Statement = Omit<Vote, 'signature'>
@@ -7,6 +6,10 @@ export type Statement = Omit<Vote, 'signature'>
 /** A vote with the votes that it quotes. */
 export interface Ballot extends Statement {
   readonly proof: readonly Statement[]
+  /** What the value of a chained proposal stands for. */
+  readonly link?: Link | undefined
+  /** The parent of that link, if a faulty leader has made it up. */
+  readonly invented?: Link | undefined
 }
 
 /** One thing that the adversary does. `at` is a correct consenter. */
@@ -57,14 +60,20 @@ export function keyOf({ signer, step, round }: Pick<Statement, 'signer' | 'step'
  *
  * @throws RangeError
  */
-export function checkSchedule({ height, consenters, faulty, actions }: Schedule): void {
+export function checkSchedule({ height, consenters, faulty, actions }: Schedule, consentersPerFault: number): void {
   const isIds = (ids: readonly number[]): boolean =>
     Array.isArray(ids) && ids.every(Number.isInteger) && new Set(ids).size === ids.length
   const isStatement = (vote: Statement): boolean =>
     typeof vote?.step === 'string' && (vote.value === undefined || VALUE.test(vote.value))
+  const isLink = ({ parent, block, ...numbers }: Link): boolean =>
+    [parent, block].every((value) => value === undefined || VALUE.test(value)) &&
+    [numbers.round, numbers.proposer, numbers.number].every((number) => Number.isSafeInteger(number) && number >= 0)
+  const isBallot = (vote: Ballot): boolean =>
+    Array.isArray(vote?.proof) &&
+    [vote, ...vote.proof].every(isStatement) &&
+    [vote.link, vote.invented].every((link) => link === undefined || isLink(Object(link)))
   const isAction = (action: Action): boolean =>
-    ACTION_TYPES.includes(action?.type) &&
-    (action.type !== 'forge' || (Array.isArray(action.vote?.proof) && [action.vote, ...action.vote.proof].every(isStatement)))
+    ACTION_TYPES.includes(action?.type) && (action.type !== 'forge' || isBallot(action.vote))
   if (
     !(Number.isInteger(height) && height > 0) ||
     !isIds(consenters) ||
@@ -73,6 +82,10 @@ export function checkSchedule({ height, consenters, faulty, actions }: Schedule)
     !actions.every(isAction)
   )
     throw new RangeError('the replay is not a schedule; the fuzzer saves one for each failure')
-  if (faulty.length < 1 || faulty.length > toleratedFaults(consenters.length) || !faulty.every((id) => consenters.includes(id)))
-    throw new RangeError('a schedule must have at least one faulty consenter, and fewer than a third')
+  if (
+    faulty.length < 1 ||
+    faulty.length * consentersPerFault >= consenters.length ||
+    !faulty.every((id) => consenters.includes(id))
+  )
+    throw new RangeError(`a schedule must have at least one faulty consenter, and fewer than one in ${consentersPerFault}`)
 }

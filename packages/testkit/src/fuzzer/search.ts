@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuorumConsenter } from '@heddle/consensus-kit/quorum'
-import { toleratedFaults } from '../simulator/byzantine/plan.ts'
 import type { Diagram } from '../simulator/diagram/diagram.ts'
 import { Rng } from '../simulator/rng.ts'
 import { turn } from '../wait.ts'
@@ -16,6 +15,10 @@ const SMALL_SCHEDULES = 200
 /** The first schedules, and then one of this many, run twice to check that the protocol is deterministic. */
 const DETERMINISM_SAMPLE = 25
 const FURTHER_SCHEDULES = 50
+/** In one of this many schedules, a faulty leader splits the correct consenters, and the attack ends there. */
+const SPLIT_PERIOD = 10
+/** The highest first height of a chain, which then has room for only one block. */
+const MAX_CHAINED_HEIGHT = 16
 
 /** A failure, with the shortest schedule that was found to cause it. */
 export interface Finding extends RunFailure {
@@ -24,8 +27,6 @@ export interface Finding extends RunFailure {
   /** Pass it as the option `replay` to run it again. */
   readonly schedule: Schedule
 }
-
-type Healing = 'lossy' | 'reliable' | 'never'
 
 /** A part of a search. It is plain data, so that another process can run it. */
 export interface Batch {
@@ -37,8 +38,8 @@ export interface Batch {
   readonly timeLeftMs: number
   /** The numbers of consenters to choose from, in their proportions. */
   readonly sizes: readonly number[]
-  /** How the network heals after each attack. It need not once a stall is known, and need not lose votes once a warning is. */
-  readonly healing: Healing
+  /** Whether the network heals after each attack. It need not once a stall is known. */
+  readonly heals: boolean
   /** A schedule to run instead. */
   readonly replay?: Schedule | undefined
 }
@@ -48,7 +49,6 @@ export interface BatchResult {
   /** In a replay, the number of actions that were impossible. */
   readonly skipped?: number
   readonly violation?: Drawn | undefined
-  readonly warning?: Drawn | undefined
 }
 
 export type Drawn = Finding & { readonly diagram: Diagram }
@@ -66,18 +66,11 @@ function searchSynchronously(protocol: QuorumConsenter, batch: Batch): BatchResu
   const attack = attackerOf(protocol, batch)
   const deadline = performance.now() + batch.timeLeftMs
   let schedules = 0
-  let warning: Drawn | undefined
   for (let number = batch.from; number < batch.to && performance.now() < deadline; number++) {
-    let first = batch.replay ? replay(protocol, batch.replay) : attack(number, warning ? 'reliable' : batch.healing)
+    const first = batch.replay ? replay(protocol, batch.replay) : attack(number, batch.heals)
     schedules++
     if (batch.replay && !first.failure && !first.isCut)
       return { schedules, skipped: batch.replay.actions.length - first.schedule.actions.length }
-    // A protocol is judged by the usual model, in which votes arrive in the end. A stall that only their loss causes is a warning.
-    if (first.failure?.checker === 'progress' && isLossy(first.schedule)) {
-      const lossy = first
-      first = replay(protocol, withoutLoss(lossy.schedule))
-      if (first.failure === undefined && !first.isCut) warning = draw(protocol, batch.replay ? lossy : shrink(protocol, lossy))
-    }
     if (first.failure === undefined && number >= DETERMINISM_SAMPLE && number % DETERMINISM_SAMPLE !== 0) continue
     let failed = confirm(protocol, first)
     if (failed === undefined) continue
@@ -87,23 +80,33 @@ function searchSynchronously(protocol: QuorumConsenter, batch: Batch): BatchResu
           protocol,
           shrink(
             protocol,
-            shortestLike(failed, (offset) => attack(number + offset, 'never')),
+            shortestLike(failed, (offset) => attack(number + offset, false)),
           ),
         ) ?? failed
-    return { schedules, warning, violation: draw(protocol, failed) }
+    return { schedules, violation: draw(protocol, failed) }
   }
-  return { schedules, warning }
+  return { schedules }
 }
 
 /** Returns a function that plays the schedule with a number. */
-function attackerOf(protocol: QuorumConsenter, batch: Batch): (number: number, healing: Healing) => Run {
-  const calm = replay(protocol, { ...setupOf(batch, 0), actions: [{ type: 'heal', isLossy: false }] }).cluster
+function attackerOf(protocol: QuorumConsenter, batch: Batch): (number: number, heals: boolean) => Run {
+  const calm = replay(protocol, { ...setupOf(protocol, batch, 0), actions: [{ type: 'heal', isLossy: false }] }).cluster
   const habits = habitsOf(calm)
-  return (number, healing) =>
-    run(protocol, setupOf(batch, number), (cluster) => {
-      new RandomAdversary(cluster, new Rng(`${cluster.setup.seed}/adversary`), habits).play()
-      if (healing !== 'never') cluster.act({ type: 'heal', isLossy: healing === 'lossy' })
+  return (number, heals) => {
+    const splits = number % SPLIT_PERIOD === SPLIT_PERIOD - 1
+    const drawn = setupOf(protocol, batch, number)
+    // Every other split is in round 0, where nothing else has gone wrong.
+    const setup = splits && number % (2 * SPLIT_PERIOD) < SPLIT_PERIOD ? withFaultyLeader(protocol, drawn) : drawn
+    return run(protocol, setup, (cluster) => {
+      new RandomAdversary(cluster, new Rng(`${setup.seed}/adversary`), habits).play(splits)
+      if (heals) cluster.act({ type: 'heal', isLossy: true })
     })
+  }
+}
+
+function withFaultyLeader(protocol: QuorumConsenter, setup: Omit<Schedule, 'actions'>): Omit<Schedule, 'actions'> {
+  const leader = run(protocol, setup, () => {}).cluster.leaders.get(0)
+  return leader === undefined || setup.faulty.includes(leader) ? setup : { ...setup, faulty: setup.faulty.with(0, leader) }
 }
 
 /** Looks for a fork with fewer actions in the next schedules. Shrinking cannot remove the rounds before a faulty consenter's turn to lead. */
@@ -118,16 +121,20 @@ function shortestLike(failed: Run, attackAfter: (offset: number) => Run): Run {
   return best
 }
 
-function setupOf({ seed, sizes }: Batch, number: number): Omit<Schedule, 'actions'> {
+function setupOf(
+  { isChained, consentersPerFault }: QuorumConsenter,
+  { seed, sizes }: Batch,
+  number: number,
+): Omit<Schedule, 'actions'> {
   const rng = new Rng(`${seed}/${number}`)
   const size = number < SMALL_SCHEDULES ? Math.min(...sizes) : rng.pick(sizes)
   const ids = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
   // After changes of the membership, the ids have gaps and may be in any order.
   const consenters = number >= SMALL_SCHEDULES && rng.chance(0.1) ? rng.shuffle(ids(size + 2)).slice(2) : ids(size)
   return {
-    height: rng.int(1, 2 * size),
+    height: rng.int(1, isChained ? MAX_CHAINED_HEIGHT : 2 * size),
     consenters,
-    faulty: rng.shuffle(consenters).slice(0, toleratedFaults(size)),
+    faulty: rng.shuffle(consenters).slice(0, Math.floor((size - 1) / consentersPerFault)),
     previousProposer: rng.pick([undefined, ...consenters]),
     seed: `${seed}/${number}`,
   }
@@ -151,15 +158,4 @@ function confirm(protocol: QuorumConsenter, first: Run): Run | undefined {
 
 function draw(protocol: QuorumConsenter, { schedule, failure }: Run): Drawn {
   return { checker: failure!.checker, ...explain(protocol, schedule, failure!), schedule }
-}
-
-function isLossy({ actions }: Schedule): boolean {
-  return actions.some((action) => action.type === 'heal' && action.isLossy)
-}
-
-function withoutLoss(schedule: Schedule): Schedule {
-  return {
-    ...schedule,
-    actions: schedule.actions.map((action) => (action.type === 'heal' ? { ...action, isLossy: false } : action)),
-  }
 }

@@ -17,7 +17,9 @@ export class Twins {
     this.forger = forger
     for (const signer of ids) {
       const twin = cluster.detach(signer, (message) => {
-        if (message.type === 'vote') forger.learn({ ...statementOf({ ...message, signer }), proof: message.proof })
+        if (message.type !== 'vote') return
+        const link = message.links?.[0]
+        forger.learn({ ...statementOf({ ...message, signer }), proof: message.proof, ...(link && { link }) })
       })
       this.running.set(signer, twin)
     }
@@ -36,6 +38,7 @@ export class Twins {
         const proof = forger.quotable([...vote.proof, ...forger.withFaulty([vote])], vote.round)
         twin.receive(vote.signer, messageOf({ ...vote, proof }, cluster.setup.height))
       }
+      if (cluster.isChained) cluster.proposals.supply(twin, cluster.correct.keys().next().value!, cluster.setup.height)
     })
   }
 

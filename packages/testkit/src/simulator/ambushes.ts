@@ -53,7 +53,7 @@ export class Ambushes {
     this.disks = disks
     this.outage = outage
     const { nodes, byzantine } = world.plan
-    this.spare = byzantine === undefined ? Math.floor((nodes - 1) / 2) : toleratedFaults(nodes)
+    this.spare = byzantine === undefined ? Math.floor((nodes - 1) / 2) : toleratedFaults(nodes, byzantine.consentersPerFault)
   }
 
   /** Called after every event of a node. */

@@ -157,6 +157,8 @@ export interface ByzantinePlan {
   readonly forgetful: readonly number[]
   /** The round timeout in milliseconds. */
   readonly timeoutMs: number
+  /** The k of a protocol that needs kf + 1 consenters. Default: 3. */
+  readonly consentersPerFault?: number | undefined
 }
 
 /** Everything that one seed runs, as plain data. A plan can be printed, edited and replayed. */
@@ -203,6 +205,8 @@ export interface PlanLimits {
   readonly settleTimeoutMs: number
   /** For a Byzantine plugin, the milliseconds after which a leader is suspected. The whole plan scales with it. Default: 2,000. */
   readonly roundTimeoutMs?: number
+  /** For a Byzantine plugin, the k if it needs kf + 1 consenters. Default: 3, or for the command what the plugin has declared. */
+  readonly consentersPerFault?: number | undefined
   /** With 0, no disk is lost. With more, disks are also corrupted. By default they are only lost, if the plugin tolerates faults. */
   readonly lostDisks: number
   /**

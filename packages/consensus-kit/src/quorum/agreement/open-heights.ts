@@ -2,32 +2,34 @@ import type { HeightMessage } from '../format/messages.ts'
 import type { VoteRecord } from '../format/records.ts'
 import { fromValue, type NamedBatch, toValue } from '../format/values.ts'
 import { MAX_HEIGHTS_AHEAD } from '../limits.ts'
-import { Height } from './height.ts'
-import { type Candidate, type DropReason, emptyOutput, type HeightContext, type Output, type TickState } from './types.ts'
+import { Span } from './span.ts'
+import { firstOfSpan } from './span-bounds.ts'
+import { type DropReason, emptyOutput, type Output, type SpanContext, type TickState, type Validation } from './types.ts'
 
 /** The last block of the chain. */
 export interface ChainEnd {
   readonly number: number
+  readonly lastConfig: number
   /** The consenter that proposed it, or undefined if the block names none. */
   readonly proposer: number | undefined
 }
 
-/** `records` are those in the vote log for all heights after the tip. */
-export interface OpenHeightsOptions extends Omit<HeightContext, 'height' | 'previousProposer' | 'output'> {
+/** `records` are those in the vote log for all spans that go on after the tip. */
+export interface OpenHeightsOptions extends Omit<SpanContext, 'height' | 'previousProposer' | 'output'> {
   readonly tip: ChainEnd
 }
 
 /**
  * One consenter under one channel configuration, as a state machine without I/O or time. After each call the replica handles `takeOutput`
- * and, if the `first` height has its block and its seals, stores that block and calls `advance`. After a config block it creates a new state
+ * and, if the `first` span has the next block and its seals, stores that block and calls `advance`. After a config block it creates a new state
  * machine instead.
  *
- * At most two heights are open: the one after the tip and, while that one is being sealed, the next.
+ * At most two spans are open: the one that continues the chain and, while its last block is being sealed, the next.
  */
 export class OpenHeights {
-  first: Height
-  private second: Height | undefined
-  private readonly context: Omit<HeightContext, 'height' | 'previousProposer' | 'records'>
+  first: Span
+  private second: Span | undefined
+  private readonly context: Omit<SpanContext, 'height' | 'previousProposer' | 'records'>
   private records: readonly VoteRecord[]
   /** Ticks since the last message from each other consenter. */
   private readonly silence = new Map<number, number>()
@@ -37,11 +39,11 @@ export class OpenHeights {
     this.context = { ...rest, output: emptyOutput() }
     this.records = records
     for (const id of rest.committee.ids) if (id !== rest.self) this.silence.set(id, 0)
-    this.first = this.open(tip)
+    this.first = this.openAfter(tip)
   }
 
-  /** The highest open height. */
-  get latest(): Height {
+  /** The newest open span. */
+  get latest(): Span {
     return this.second ?? this.first
   }
 
@@ -56,27 +58,27 @@ export class OpenHeights {
 
   /** Returns why `step` would ignore a message, so that the replica need not verify its signatures. */
   screen(from: number, message: HeightMessage): DropReason | undefined {
-    const height = this.route(from, message)
-    return typeof height === 'string' ? height : height.screen(from, message)
+    const span = this.route(from, message)
+    return typeof span === 'string' ? span : span.screen(from, message)
   }
 
   /** Handles a message, and returns why it was ignored, if it was. The replica must have authenticated the sender and every signature. */
   step(from: number, message: HeightMessage): DropReason | undefined {
-    const height = this.route(from, message)
-    if (typeof height === 'string') return height
-    const dropped = height.step(from, message)
+    const span = this.route(from, message)
+    if (typeof span === 'string') return span
+    const dropped = span.step(from, message)
     this.overlap()
     return dropped
   }
 
-  /** Proposes a valid batch for the latest height, which must be able to propose. */
+  /** Proposes a valid batch for the opening of the latest span. */
   propose(digest: string, batch: NamedBatch): void {
-    this.latest.propose(toValue({ digest, proposer: this.context.self, isConfig: batch.isConfig }), batch)
+    this.latest.propose({ value: toValue({ digest, proposer: this.context.self, isConfig: batch.isConfig }), batch })
   }
 
   /** Reports the batch of a candidate from the output's `validations`, or undefined if it is invalid. */
-  validated(candidate: Candidate, batch: NamedBatch | undefined): void {
-    this.at(candidate.height)?.validated(candidate, batch)
+  validated(candidate: Validation, batch: NamedBatch | undefined): void {
+    this.covering(candidate.height)?.validated(candidate, batch)
     this.overlap()
   }
 
@@ -97,7 +99,7 @@ export class OpenHeights {
     this.overlap()
   }
 
-  /** Names a consenter that keeps leaving out a valid envelope, or none. This consenter opposes it at every height. */
+  /** Names a consenter that keeps leaving out a valid envelope, or none. This consenter opposes it in every span. */
   suspect(censor: number | undefined): void {
     this.censor = censor === this.context.self ? undefined : censor
     if (this.censor !== undefined) this.latest.oppose(this.censor)
@@ -105,8 +107,10 @@ export class OpenHeights {
 
   /** Continues after a new tip, which was sealed here or fetched from another node. */
   advance(tip: ChainEnd): void {
-    if (tip.number < this.first.number) return
-    this.first = this.at(tip.number + 1) ?? this.open(tip)
+    if (tip.number <= this.first.links.tip) return
+    const span = this.covering(tip.number + 1)
+    span?.advance(tip.number)
+    this.first = span ?? this.openAfter(tip)
     this.second = undefined
     this.overlap()
   }
@@ -123,29 +127,42 @@ export class OpenHeights {
     }
   }
 
-  private at(height: number): Height | undefined {
-    if (height === this.first.number) return this.first
-    return height === this.second?.number ? this.second : undefined
+  /** Returns whether a message is for a span or for seals that are over, or are not open yet. */
+  timingOf({ type, height }: HeightMessage): 'late' | 'early' | undefined {
+    const { first, latest } = this
+    const [lowest, highest] = type === 'seal' ? [first.links.tip + 1, latest.finality.lastOpen] : [first.number, latest.number]
+    if (height < lowest) return 'late'
+    return height > highest ? 'early' : undefined
   }
 
-  private route(from: number, { height }: HeightMessage): Height | DropReason {
+  /** Returns the open span to which a block belongs. */
+  private covering(height: number): Span | undefined {
+    return [this.first, this.second].find((span) => span !== undefined && height >= span.number && height <= span.links.last)
+  }
+
+  private route(from: number, message: HeightMessage): Span | DropReason {
     if (!this.context.committee.has(from)) return 'not-consenter'
-    if (height < this.first.number) return 'late'
-    return this.at(height) ?? (height > this.latest.number + MAX_HEIGHTS_AHEAD ? 'far-future' : 'early')
+    if (message.height > this.latest.finality.lastOpen + MAX_HEIGHTS_AHEAD) return 'far-future'
+    const span = this.timingOf(message) ?? this.covering(message.height)!
+    return typeof span === 'string' || message.type === 'seal' || message.height === span.number ? span : 'unjustified'
   }
 
-  /** Opens the next height before the seals arrive. The batch is needed to detect replays, and a config block changes the voters. */
+  /** Opens the next span before the seals arrive. The batch is needed to detect replays, and a config block changes the voters. */
   private overlap(): void {
-    const { number, block } = this.first
-    if (this.second !== undefined || block === undefined || block.batch.isConfig) return
-    this.second = this.open({ number, proposer: fromValue(block.value).proposer })
+    const { links, finality } = this.first
+    const block = this.second === undefined && links.last === links.tip + 1 ? finality.block : undefined
+    if (block?.batch.isConfig === false) this.second = this.open(links.last + 1, links.tip, fromValue(block.value).proposer)
   }
 
-  private open({ number, proposer }: ChainEnd): Height {
-    const records = this.records.filter((record) => record.height === number + 1)
-    this.records = this.records.filter((record) => record.height > number + 1)
-    const height = new Height({ ...this.context, height: number + 1, previousProposer: proposer, records })
-    if (this.censor !== undefined) height.oppose(this.censor)
-    return height
+  private openAfter(tip: ChainEnd): Span {
+    return this.open(firstOfSpan(tip, this.context.setup.isChained), tip.number, tip.proposer)
+  }
+
+  private open(height: number, tip: number, previousProposer: number | undefined): Span {
+    const records = this.records.filter((record) => record.height === height)
+    this.records = this.records.filter((record) => record.height > height)
+    const span = new Span({ ...this.context, height, previousProposer, records }, tip)
+    if (this.censor !== undefined) span.oppose(this.censor)
+    return span
   }
 }

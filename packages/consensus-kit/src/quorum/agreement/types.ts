@@ -2,13 +2,15 @@ import type { Environment } from '@heddle/api/utilities'
 import type { HeightMessage, Seal, VoteMessage } from '../format/messages.ts'
 import type { VoteRecord } from '../format/records.ts'
 import type { NamedBatch } from '../format/values.ts'
-import type { QuorumHost, QuorumProtocol, Value } from '../protocol/ports.ts'
+import type { ChainHost, QuorumHost, QuorumProtocol, Value } from '../protocol/ports.ts'
 import type { Committee } from './committee.ts'
 
 /** A protocol as its plugin gives it, and what it needs of a node. */
 export interface ProtocolSetup {
   readonly steps: readonly string[]
-  readonly join: (host: QuorumHost) => QuorumProtocol
+  readonly isChained: boolean
+  readonly consentersPerFault: number
+  readonly join: (host: ChainHost & QuorumHost) => QuorumProtocol
   readonly environment: Pick<Environment, 'logger' | 'random'>
   /** Halts the channel on this node. */
   readonly halt: (violation: Error) => void
@@ -20,14 +22,33 @@ export interface Outgoing<Message = HeightMessage> {
   readonly to?: number | undefined
 }
 
-/** The envelopes that another consenter says a value has. */
+/** The envelopes that another consenter says a block has. */
 export interface Candidate {
+  /** The number of the block. */
   readonly height: number
   /** The round in which it was proposed. It is undefined if this consenter has requested the batch. */
   readonly round: number | undefined
   readonly value: Value
   readonly ids: readonly string[]
   readonly from: number
+}
+
+/** A candidate with what its validation needs. */
+export interface Validation extends Candidate {
+  /** The value of the link that has the block. */
+  readonly link: Value
+  /** The batches of the link's ancestors that are not in the chain yet. */
+  readonly after: readonly NamedBatch[]
+}
+
+/** The place of the block that a leader may now propose. */
+export interface Opening {
+  readonly height: number
+  /** The batches between the chain and that block. While there are any, a leader without envelopes proposes an empty link. */
+  readonly after: readonly NamedBatch[]
+  readonly parent: Value | undefined
+  /** Whether a round has failed since the parent. */
+  readonly followsFailure: boolean
 }
 
 /** Proof that a consenter is faulty: two of its messages that contradict each other. */
@@ -49,8 +70,8 @@ export interface Output {
   readonly messages: Outgoing[]
   /** The batches that those votes and messages name. Their receivers may fetch the envelopes. */
   readonly shared: { readonly height: number; readonly batch: NamedBatch }[]
-  /** The replica fetches the envelopes of each, validates them against the chain before its height, and reports to `validated`. */
-  readonly validations: Candidate[]
+  /** The replica fetches the envelopes of each, validates them against the blocks before its height, and reports to `validated`. */
+  readonly validations: Validation[]
   readonly equivocations: Equivocation[]
 }
 
@@ -87,8 +108,9 @@ export interface TickState {
   readonly isTransferring: boolean
 }
 
-/** What all components of one height share. The consenters do not change within a height. */
-export interface HeightContext {
+/** What all components of one span share. The consenters do not change within a span. */
+export interface SpanContext {
+  /** The first height. It names the span in votes and records. */
   readonly height: number
   readonly self: number
   readonly committee: Committee
@@ -99,7 +121,7 @@ export interface HeightContext {
   readonly tickMs: number
   /** The proposer that the parent block names. */
   readonly previousProposer: number | undefined
-  /** What this consenter stored for this height before a restart, in order. */
+  /** What this consenter stored for this span before a restart, in order. */
   readonly records: readonly VoteRecord[]
   readonly output: Output
 }

@@ -2,6 +2,7 @@ import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
 import { type BatchingOptions, BatchPacer } from '../../batching/batch-pacer.ts'
 import { TransferWindow } from '../../batching/transfer-window.ts'
+import type { Opening } from '../agreement/types.ts'
 import { MAX_PENDING_BLOCKS, PROPOSAL_WINDOW_BYTES } from '../limits.ts'
 import type { BftTimeouts } from '../options.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -46,7 +47,7 @@ export class Proposer {
 
   arrived({ submission }: PoolEntry): void {
     // The pacer parses an envelope that it is given, which only a leader needs.
-    const leads = this.proposed.length > 0 || this.deps.replica()?.core.latest.canPropose === true
+    const leads = this.proposed.length > 0 || this.opening !== undefined
     this.pacer.count(leads ? submission.envelope : undefined)
     this.reconsider()
   }
@@ -61,9 +62,11 @@ export class Proposer {
   reconsider(): void {
     const { pool, clock } = this.deps
     const oldest = pool.queue.oldest?.entry
-    if (oldest === undefined || !this.mayPropose) return
+    // Blocks that are not final yet need further rounds, whether or not more envelopes come.
+    if (this.state !== 'checking' && this.opening?.after.length) this.start()
+    else if (oldest === undefined || !this.mayPropose) return
     // The pacer counts only from now, but these envelopes may have waited for the previous block.
-    if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= this.pacer.maxDelay) this.start()
+    else if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= this.pacer.maxDelay) this.start()
     else this.pacer.released()
   }
 
@@ -82,16 +85,22 @@ export class Proposer {
   }
 
   private get mayPropose(): boolean {
+    return this.state === 'ready' && this.opening !== undefined
+  }
+
+  private get opening(): Opening | undefined {
     const { replica, host } = this.deps
-    return this.state === 'ready' && replica()?.core.latest.canPropose === true && host.load.blocks <= MAX_PENDING_BLOCKS
+    const opening = replica()?.core.latest.opening
+    return opening && host.load.blocks <= MAX_PENDING_BLOCKS ? opening : undefined
   }
 
   private start(): void {
+    const hasFailed = this.state === 'failed'
     this.state = 'checking'
     this.pacer.wasCut()
     // The rest of the message or the call that has triggered this may bring more envelopes.
     Promise.resolve()
-      .then(() => this.propose())
+      .then(() => this.propose(hasFailed))
       .then((state) => {
         this.state = state
         this.reconsider()
@@ -99,18 +108,27 @@ export class Proposer {
       .catch(this.deps.failed)
   }
 
-  private async propose(): Promise<Proposer['state']> {
+  /** @param hasFailed whether the last batch was invalid, so that the same one would fail again */
+  private async propose(hasFailed: boolean): Promise<Proposer['state']> {
     const { host, pool, clock } = this.deps
     const replica = this.deps.replica()
-    if (replica?.core.latest.canPropose !== true) return 'ready'
-    const { number: height, round } = replica.core.latest
-    const selection = selectBatch(pool, host.cutter(), this.window.size, round > 0, host.tip.lastConfig === host.tip.number)
+    const opening = replica?.core.latest.opening
+    if (replica === undefined || opening === undefined) return 'ready'
+    const { height, after, followsFailure } = opening
+    const followsConfig = after.length === 0 && host.tip.lastConfig === host.tip.number
+    const selection = hasFailed
+      ? undefined
+      : selectBatch(pool, host.cutter(), this.window.size, followsFailure, followsConfig, after)
+    if (selection === undefined && after.length > 0) {
+      replica.proposeEmptyLink()
+      return 'ready'
+    }
     if (selection === undefined) return pool.queue.size === 0 ? 'ready' : 'starved'
     const { entries, batch, bytes } = selection
     const at = clock.monotonic()
     for (const entry of entries) entry.sharedAt ??= at
     this.proposed = [...this.proposed.filter((each) => each.height !== height), { height, at, bytes }]
-    if ((await replica.propose(batch)) === undefined) {
+    if ((await replica.propose(opening, batch)) === undefined) {
       this.deps.proposed()
       return 'ready'
     }

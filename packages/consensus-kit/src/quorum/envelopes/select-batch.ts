@@ -1,5 +1,5 @@
 import type { BlockCutter } from '@heddle/api/ordering-service'
-import { ID_BYTES, type NamedBatch, withIds } from '../format/values.ts'
+import { ID_BYTES, keysOf, type NamedBatch, withIds } from '../format/values.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
 
 /** A leader's choice for a block. */
@@ -17,6 +17,7 @@ export interface Selection {
  * @param window the bytes that a quorum is expected to receive in time, of ids and again of envelopes
  * @param isCautious whether to assume that the others have nothing, because a round has failed and one of them may have lied
  * @param followsConfig whether other envelopes go before a config update. The two kinds take turns, so neither can keep the other out.
+ * @param after the batches that precede this one and are not in the chain yet. Their envelopes stay in the pool, because their branch may be abandoned.
  */
 export function selectBatch(
   pool: EnvelopePool,
@@ -24,8 +25,9 @@ export function selectBatch(
   window: number,
   isCautious: boolean,
   followsConfig: boolean,
+  after: readonly NamedBatch[] = [],
 ): Selection | undefined {
-  const keys = new Set<string>()
+  const keys = new Set(after.flatMap((batch) => [...keysOf(batch)]))
   let [bytes, isWindowFull] = [0, false]
   let tooLarge: PoolEntry | undefined
   const takes = (entry: PoolEntry): boolean => {

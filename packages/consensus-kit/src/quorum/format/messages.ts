@@ -4,7 +4,7 @@
 //   version u8  start of the genesis hash  config sequence  type code u8  body
 
 import { asBuffer, ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
-import { MAX_IDS_PER_MESSAGE } from '../limits.ts'
+import { MAX_IDS_PER_MESSAGE, MAX_LINKS_PER_MESSAGE } from '../limits.ts'
 import type { Value, Vote } from '../protocol/ports.ts'
 import {
   PROPOSAL,
@@ -20,17 +20,20 @@ import {
   writeStatement,
   writeValue,
 } from './fields.ts'
+import { type Link, readLink, writeLink } from './links.ts'
 import { ID_BYTES } from './values.ts'
 
 /** A vote on the wire. Its signer is the sender. The step `decision` is the host's, and quotes the votes by which the sender decided. */
 export interface VoteMessage extends Statement {
   readonly type: 'vote'
-  /** The number of the block that is being decided. */
+  /** The number of the block that is being decided or, in a chained protocol, of the first block of the span. */
   readonly height: number
   readonly signature: Uint8Array
   readonly proof: readonly Vote[]
   /** The ids of a proposal's envelopes. No other vote has any. */
   readonly ids: readonly string[]
+  /** The link that the value of a chained protocol's proposal stands for. */
+  readonly links?: readonly Link[]
 }
 
 /** A block signature. It states that the value is decided, and therefore has no round. */
@@ -43,13 +46,22 @@ export interface Seal {
   readonly signature: Uint8Array
 }
 
-/** A message about one height. A consenter requests a proposal from the round's leader, and the batch of a value from any other. */
+/**
+ * A message about one height. A consenter requests a proposal from the round's leader, and the batch of a value from any other. In a chained
+ * protocol, the answer also has the `links` of the value and of its ancestors.
+ */
 export type HeightMessage =
   | VoteMessage
   | Seal
   | { readonly type: 'proposal-request'; readonly height: number; readonly round: number }
   | { readonly type: 'batch-request'; readonly height: number; readonly value: Value }
-  | { readonly type: 'batch'; readonly height: number; readonly value: Value; readonly ids: readonly string[] }
+  | {
+      readonly type: 'batch'
+      readonly height: number
+      readonly value: Value
+      readonly ids: readonly string[]
+      readonly links?: readonly Link[]
+    }
 
 /** A part of an envelope that a consenter asks for. */
 export interface PieceRequest {
@@ -105,12 +117,16 @@ const CODES = {
   batch: 23,
 } as const satisfies Record<QuorumMessage['type'], number>
 const TYPES = new Map(Object.entries(CODES).map(([type, code]) => [code as number, type as QuorumMessage['type']]))
+/** This bit of the code says that links follow the body. Only chained protocols set it. */
+const HAS_LINKS = 0x80
 /** A message starts with this much of the genesis hash. Signatures cover all of it. */
 const CHAIN_TAG_BYTES = 8
 
 export function encodeMessage({ genesisHash, sequence }: MessageScope, message: QuorumMessage): Uint8Array {
   const writer = new ByteWriter().u8(VERSION).raw(genesisHash.subarray(0, CHAIN_TAG_BYTES)).varint(sequence)
-  return writeBody(writer.u8(CODES[message.type]), message).done()
+  const links = 'links' in message ? message.links : undefined
+  writeBody(writer.u8(CODES[message.type] | (links === undefined ? 0 : HAS_LINKS)), message)
+  return (links === undefined ? writer : writeList(writer, links, (link) => writeLink(writer, link))).done()
 }
 
 /**
@@ -130,9 +146,11 @@ export function decodeMessage(
     if (reader.u8() !== VERSION) return 'wrong-version'
     if (Buffer.compare(reader.raw(CHAIN_TAG_BYTES), genesisHash.subarray(0, CHAIN_TAG_BYTES)) !== 0) return 'wrong-chain'
     const sequence = reader.varint()
-    const type = TYPES.get(reader.u8())
-    if (type === undefined) return 'wrong-version'
-    const message = readBody(type, reader, maxEnvelopes, maxSignatureBytes)
+    const code = reader.u8()
+    const type = TYPES.get(code & ~HAS_LINKS)
+    if (type === undefined || (code & HAS_LINKS && type !== 'vote' && type !== 'batch')) return 'wrong-version'
+    const body = readBody(type, reader, maxEnvelopes, maxSignatureBytes)
+    const message = code & HAS_LINKS ? { ...body, links: readList(reader, MAX_LINKS_PER_MESSAGE, () => readLink(reader)) } : body
     reader.end()
     return { sequence, message }
   } catch (error) {

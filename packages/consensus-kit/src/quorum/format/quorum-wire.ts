@@ -1,4 +1,5 @@
 import { voteStatement } from './fields.ts'
+import { valueOfLink } from './links.ts'
 import { decodeMessage, encodeMessage, type QuorumMessage } from './messages.ts'
 import { fromValue, idOf, toValue } from './values.ts'
 
@@ -17,4 +18,5 @@ export const quorumWire = {
   idOf,
   toValue,
   fromValue,
+  valueOfLink,
 }

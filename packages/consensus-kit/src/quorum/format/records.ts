@@ -1,4 +1,4 @@
-// The records of the vote log. Their encoding is that of release 0.4.
+// The records of the vote log. Their encoding is that of release 0.4, and only chained protocols add links.
 
 import { ByteReader, ByteWriter } from '@heddle/api/utilities'
 import { writePlainData } from '../../plain-data.ts'
@@ -19,6 +19,7 @@ import {
   writeStatement,
   writeValue,
 } from './fields.ts'
+import { type Link, readLink, writeLink } from './links.ts'
 import { type NamedBatch, namedBatch } from './values.ts'
 
 /** A vote of this consenter, without its signature. */
@@ -29,10 +30,11 @@ export interface OwnVote extends Statement {
   readonly to: number | undefined
 }
 
-/** What a consenter must remember after a crash. The batch of a value precedes the first vote for it. */
+/** What a consenter must remember after a crash. `height` is the first one of a span. The links and batches of a value precede the first vote for it. */
 export type VoteRecord =
   | OwnVote
   | { readonly type: 'batch'; readonly height: number; readonly value: Value; readonly batch: NamedBatch }
+  | { readonly type: 'link'; readonly height: number; readonly link: Link }
   | { readonly type: 'round'; readonly height: number; readonly round: number }
   | { readonly type: 'state'; readonly height: number; readonly state: Uint8Array }
 
@@ -47,7 +49,7 @@ export interface FormerRecord<Step extends string = string, State = unknown> {
   readonly state?: State
 }
 
-const CODES = { batch: 66, 'own-vote': 67, round: 68, state: 69 } as const
+const CODES = { batch: 66, 'own-vote': 67, round: 68, state: 69, link: 70 } as const
 /** Lower codes were those of plugins with a `driver`. */
 const FIRST_RECORD_CODE = 64
 
@@ -58,6 +60,7 @@ export function encodeRecord(record: VoteRecord): Uint8Array {
   writer.u8(CODES[record.type]).varint(record.height)
   if (record.type === 'round') writer.varint(record.round)
   else if (record.type === 'state') writer.bytes(record.state)
+  else if (record.type === 'link') writeLink(writer, record.link)
   else if (record.type === 'batch') writeList(writeValue(writer, record.value), envelopes, ({ bytes }) => writer.bytes(bytes))
   else writeOptional(writeProof(writeStatement(writer, record), record.proof), record.to, writeNumber)
   return writer.done()
@@ -77,6 +80,7 @@ export function decodeRecords(bytes: Uint8Array, readFormer?: (record: Uint8Arra
   const height = reader.varint()
   if (code === CODES.round) return [{ type: 'round', height, round: reader.varint() }]
   if (code === CODES.state) return [{ type: 'state', height, state: reader.bytes() }]
+  if (code === CODES.link) return [{ type: 'link', height, link: readLink(reader) }]
   if (code === CODES.batch) {
     const [value, envelopes] = [readValue(reader), readList(reader, Number.POSITIVE_INFINITY, () => reader.bytes())]
     return [{ type: 'batch', height, value, batch: namedBatch(value, envelopes) }]

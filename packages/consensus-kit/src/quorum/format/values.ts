@@ -1,6 +1,7 @@
 // What consenters vote on, and how they name it.
 
 import { sha256Hex } from '@heddle/api/internal/model/sha256'
+import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { EnvelopeView } from '@heddle/api/ledger'
 import type { Batch } from '@heddle/api/ordering-service'
 import type { Value } from '../protocol/ports.ts'
@@ -72,4 +73,12 @@ export function withIds(batch: Omit<NamedBatch, 'ids'>): NamedBatch {
 /** Returns the batch of a value from its serialized envelopes. */
 export function namedBatch(value: Value, envelopes: readonly Uint8Array[]): NamedBatch {
   return withIds({ envelopes: envelopes.map((bytes) => new EnvelopeView(bytes)), isConfig: fromValue(value).isConfig })
+}
+
+const keySets = new WeakMap<NamedBatch, ReadonlySet<string>>()
+
+/** Returns the replay keys of a batch. Each later batch of a chain is compared with them, so they are computed once. */
+export function keysOf(batch: NamedBatch): ReadonlySet<string> {
+  if (!keySets.has(batch)) keySets.set(batch, new Set(batch.envelopes.map(replayKey)))
+  return keySets.get(batch)!
 }

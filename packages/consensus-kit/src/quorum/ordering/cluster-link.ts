@@ -2,7 +2,7 @@ import { findConsenter } from '@heddle/api/internal/channel/consenters'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import type { PoolEntry } from '../envelopes/envelope-pool.ts'
-import { decodeMessage, type EnvelopeMessage, encodeMessage, type QuorumMessage } from '../format/messages.ts'
+import { decodeMessage, type EnvelopeMessage, encodeMessage, type HeightMessage, type QuorumMessage } from '../format/messages.ts'
 import { CONFIG_PARTS, ID_BYTES } from '../format/values.ts'
 import { MAX_HEIGHTS_AHEAD, MAX_IDS_PER_MESSAGE, MAX_PIECE_BYTES, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -25,6 +25,8 @@ export class ClusterLink {
   private readonly inboxes = new Map<number, Inbox>()
   /** The bytes of all messages that were not urgent, by node. */
   private readonly bulkBytes = new Map<string, number>()
+  /** What was open when the early messages were last looked at. */
+  private lastOpen = ''
 
   constructor(deps: ClusterLinkDeps) {
     this.deps = deps
@@ -81,13 +83,21 @@ export class ClusterLink {
 
   /** Offers the early messages whose height is open now. */
   resume(): void {
-    for (const inbox of this.inboxes.values()) {
-      for (const received of inbox.takeUpTo(this.openHeight)) this.count(this.offer(received))
-    }
+    const { host, replica } = this.deps
+    const latest = replica()?.core.latest
+    const open = `${host.tip.number} ${latest?.number} ${latest?.finality.lastOpen}`
+    if (open === this.lastOpen) return
+    this.lastOpen = open
+    for (const inbox of this.inboxes.values())
+      for (const received of inbox.takeDue((message) => this.timingOf(message) === 'early')) this.count(this.offer(received))
   }
 
-  private get openHeight(): number {
-    return this.deps.replica()?.core.latest.number ?? this.deps.host.tip.number + 1
+  private timingOf(message: HeightMessage): 'late' | 'early' | undefined {
+    const { host, replica } = this.deps
+    const core = replica()?.core
+    if (core !== undefined) return core.timingOf(message)
+    if (message.height <= host.tip.number) return 'late'
+    return message.height > host.tip.number + 1 ? 'early' : undefined
   }
 
   /** The size of the largest proposal, or of the largest answer with pieces and their ids. */
@@ -156,11 +166,12 @@ export class ClusterLink {
     const from = findConsenter(host.config, received.identity)?.id
     if (from === undefined) return 'not-consenter'
     if (from === replica?.self) return 'own-key'
-    if (message.height <= host.tip.number) return 'late'
+    const timing = this.timingOf(message)
+    if (timing === 'late') return timing
     // A later height may follow a config block that this node does not have yet.
-    const isEarly = message.height > this.openHeight
+    const isEarly = timing === 'early'
     if (isEarly ? sequence < host.config.sequence : sequence !== host.config.sequence) return 'wrong-config'
-    if (message.height > this.openHeight + MAX_HEIGHTS_AHEAD) return 'far-future'
+    if (message.height > (replica?.core.latest.finality.lastOpen ?? host.tip.number + 1) + MAX_HEIGHTS_AHEAD) return 'far-future'
     const dropped = isEarly ? undefined : replica === undefined ? 'not-voting' : replica.screen(from, message)
     if (dropped !== undefined) return dropped
     const inbox = this.inboxes.get(from) ?? new Inbox()

@@ -53,11 +53,11 @@ export class Inbox {
     this.early.push(received)
   }
 
-  /** Removes and returns the early messages up to a height. */
-  takeUpTo(height: number): Received[] {
+  /** Removes and returns the messages that are no longer early. */
+  takeDue(isEarly: (message: HeightMessage) => boolean): Received[] {
     if (this.early.length === 0) return []
-    const due = this.early.filter(({ message }) => message.height <= height)
-    this.early = this.early.filter(({ message }) => message.height > height)
+    const due = this.early.filter(({ message }) => !isEarly(message))
+    this.early = this.early.filter(({ message }) => isEarly(message))
     for (const each of due) this.release(each)
     return due
   }

@@ -12,6 +12,7 @@ import {
 } from '@heddle/api/ordering-service'
 import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/api/utilities'
 import type { BatchingOptions } from '../../batching/batch-pacer.ts'
+import { firstOfSpan, firstVotedHeight } from '../agreement/span-bounds.ts'
 import type { Equivocation, ProtocolSetup } from '../agreement/types.ts'
 import { EnvelopeExchange } from '../envelopes/envelope-exchange.ts'
 import type { EnvelopePool } from '../envelopes/envelope-pool.ts'
@@ -30,7 +31,7 @@ import { BlockFetcher } from './block-fetcher.ts'
 import { ClusterLink } from './cluster-link.ts'
 
 /** What a plugin contributes to the ordering of each channel. */
-export interface QuorumPlugin extends Pick<ProtocolSetup, 'steps' | 'join'> {
+export interface QuorumPlugin extends Omit<ProtocolSetup, 'environment' | 'halt'> {
   readonly batching: BatchingOptions
   /** The folder on an orderer's disk for the vote logs of all its channels. */
   readonly folder: string
@@ -55,7 +56,7 @@ export class QuorumOrdering implements OrderingService {
   private config: OrderingConfig
   private timeouts: BftTimeouts
   private log: VoteLog | undefined
-  /** The votes from before the restart, for heights that the chain has not reached. */
+  /** The votes from before the restart, for spans that the chain has not passed. */
   private records: readonly VoteRecord[] = []
   /** When each of the last two blocks is durable. */
   private readonly syncs = new Map<number, Promise<void>>()
@@ -207,7 +208,7 @@ export class QuorumOrdering implements OrderingService {
       role: state === undefined ? 'none' : state.leader === this.ownId ? 'leader' : 'follower',
       leader: leader?.id ?? 0,
       leaderNode: (leader && host.nodeOf(leader)) ?? null,
-      height: state?.number ?? host.tip.number + 1,
+      height: (state?.links.base ?? host.tip.number) + 1,
       round: state?.round ?? 0,
       quorum: host.config.quorum,
       steps: this.plugin.steps,
@@ -230,13 +231,14 @@ export class QuorumOrdering implements OrderingService {
   private get inactiveReason(): string {
     if (this.state !== 'serving') return `the orderer is ${this.state === 'new' ? 'starting' : 'stopped'}`
     if (this.ownId === undefined) return 'this orderer is not a consenter of the channel'
-    return `this orderer has lost blocks or votes, and votes again from block ${this.log!.firstHeight}`
+    return `this orderer has lost blocks or votes, and votes again from block ${firstVotedHeight(this.log!.firstHeight, this.plugin.isChained)}`
   }
 
   /** Continues after a new tip, with a new replica if the configuration has changed. */
   private follow(tip: Tip): void {
     const { config } = this.host
-    this.records = this.records.filter(({ height }) => height > tip.number)
+    const first = firstOfSpan(tip, this.plugin.isChained)
+    this.records = this.records.filter(({ height }) => height >= first)
     if (config.sequence === this.config.sequence && this.replica !== undefined) {
       this.watchIncumbent(this.replica)
       this.replica.advance(tip)
@@ -248,7 +250,7 @@ export class QuorumOrdering implements OrderingService {
     if (config !== this.config) this.timeouts = readTimeouts(config.consensusMetadata)
     this.config = config
     const self = this.ownId
-    if (self === undefined || this.log!.firstHeight > tip.number + 1) {
+    if (self === undefined || this.log!.firstHeight > first) {
       if (wasVoting) this.logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
       this.pool.abandonAll('this orderer is no longer a consenter of the channel')
       this.metrics.isLeader.set(0)
@@ -294,11 +296,12 @@ export class QuorumOrdering implements OrderingService {
 
   private changed(): void {
     const { self, core } = this.replica!
-    const { leader, number: height, round } = core.latest
+    const { leader, round, links } = core.latest
     if (leader !== this.leader) {
       if (this.leader !== undefined) this.metrics.leaderChanges.add()
       this.leader = leader
-      this.logger.info({ leader, height, round }, 'the leader has changed')
+      // The leader of a chain changes with every round.
+      this.logger[this.plugin.isChained ? 'debug' : 'info']({ leader, height: links.base + 1, round }, 'the leader has changed')
     }
     this.metrics.isLeader.set(leader === self ? 1 : 0)
     this.metrics.round.set(round)

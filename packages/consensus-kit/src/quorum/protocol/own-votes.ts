@@ -1,4 +1,4 @@
-import type { HeightContext } from '../agreement/types.ts'
+import type { SpanContext } from '../agreement/types.ts'
 import { DECISION, PROPOSAL, slotOf } from '../format/fields.ts'
 import { UNSIGNED, type VoteMessage } from '../format/messages.ts'
 import type { OwnVote } from '../format/records.ts'
@@ -6,24 +6,23 @@ import type { BatchKeeper } from './batch-keeper.ts'
 
 interface Entry {
   readonly vote: OwnVote
-  /** Whether it was cast before a restart. */
-  readonly isRestored: boolean
   /** The vote once it is signed and durable. */
   signed?: VoteMessage
 }
 
-/** This consenter's votes at one height. It casts one for each step of a round, whatever the protocol asks for and however often it restarts. */
+/** This consenter's votes in one span. It casts one for each step of a round, whatever the protocol asks for and however often it restarts. */
 export class OwnVotes {
-  private readonly context: HeightContext
+  private readonly context: SpanContext
   private readonly batches: BatchKeeper
   private readonly entries = new Map<string, Entry>()
   private highestRound = 0
+  private lastDecision: OwnVote | undefined
 
   /** Casts the logged votes again. They may not have been sent, and the host counts a vote only when it has been signed. */
-  constructor(context: HeightContext, batches: BatchKeeper) {
+  constructor(context: SpanContext, batches: BatchKeeper) {
     this.context = context
     this.batches = batches
-    for (const record of context.records) if (record.type === 'own-vote') this.sign(record, true)
+    for (const record of context.records) if (record.type === 'own-vote') this.sign(record)
   }
 
   has(step: string, round: number): boolean {
@@ -38,7 +37,7 @@ export class OwnVotes {
     const vote: OwnVote = { type: 'own-vote', height: this.context.height, ...draft }
     if (value !== undefined) this.batches.log(value)
     this.context.output.records.push(vote)
-    this.sign(vote, false)
+    this.sign(vote)
     return true
   }
 
@@ -51,24 +50,25 @@ export class OwnVotes {
     return this.entries.get(slotOf(PROPOSAL, round))?.signed
   }
 
-  /**
-   * Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart. A restored
-   * vote for a value may be one from a former log, whose new signature nobody has yet.
-   */
-  resend(currentRound: number): void {
-    const first = Math.min(currentRound, this.highestRound) - 1
-    for (const { vote, isRestored, signed } of this.entries.values()) {
-      const isRecent = vote.round >= first || (isRestored && vote.value !== undefined)
-      const isDue = vote.step === DECISION || (isRecent && vote.step !== PROPOSAL)
+  /** Returns the first of the last two rounds in which this consenter has voted. */
+  firstRecentRound(currentRound: number): number {
+    return Math.min(currentRound, this.highestRound) - 1
+  }
+
+  /** Repeats the last decision and the votes of some rounds, since the network may lose them and their receivers may restart. */
+  resend(includes: (round: number) => boolean): void {
+    for (const { vote, signed } of this.entries.values()) {
+      const isDue = vote.step === DECISION ? vote === this.lastDecision : vote.step !== PROPOSAL && includes(vote.round)
       if (signed !== undefined && isDue) this.context.output.messages.push({ message: signed, to: vote.to })
     }
   }
 
-  private sign(vote: OwnVote, isRestored: boolean): void {
+  private sign(vote: OwnVote): void {
     const { to, ...fields } = vote
-    const ids = vote.step === PROPOSAL ? this.batches.share(vote.value!) : []
-    this.entries.set(slotOf(vote.step, vote.round), { vote, isRestored })
+    const content = vote.step === PROPOSAL ? this.batches.share(vote.value!) : { ids: [] }
+    this.entries.set(slotOf(vote.step, vote.round), { vote })
     this.highestRound = Math.max(this.highestRound, vote.round)
-    this.context.output.votes.push({ message: { ...fields, type: 'vote', signature: UNSIGNED, ids }, to })
+    if (vote.step === DECISION) this.lastDecision = vote
+    this.context.output.votes.push({ message: { ...fields, type: 'vote', signature: UNSIGNED, ...content }, to })
   }
 }

@@ -67,8 +67,7 @@ export interface VoteDraft<Step extends string = string> {
  * What the host gives a Byzantine protocol, for the agreement on one block. The consenters do not change within it.
  *
  * The protocol may act only while the host is calling one of its methods or timers. The host never calls it from within one of these methods.
- * A call that breaks a rule throws ORDER_PROTOCOL_VIOLATION, and halts
- * the channel on this node before the message is signed, even if the protocol catches the error.
+ * A call that breaks a rule throws ORDER_PROTOCOL_VIOLATION, and halts the channel on this node before the message is signed, even if the protocol catches the error.
  */
 export interface QuorumHost<Step extends string = string, State = unknown> {
   /** The number of the block. */
@@ -77,7 +76,7 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
   readonly self: number
   /** The ids of all consenters, in the order of the channel's consenter mapping. They may have gaps. */
   readonly consenters: readonly number[]
-  /** f, the number of Byzantine consenters that the channel tolerates. */
+  /** f, the number of Byzantine consenters that the protocol tolerates. */
   readonly faults: number
   /** The size of a quorum: 3 of 4, 4 of 5, 4 of 6, 5 of 7. It is 2f + 1 only if there are 3f + 1 consenters. */
   readonly quorum: number
@@ -106,7 +105,7 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
    */
   propose(draft?: ProposalDraft<Step>): void
   /**
-   * Signs a vote, makes it durable, and sends it, also to this consenter. The host repeats it while the round is one of the last two. A
+   * Signs a vote, makes it durable, and sends it, also to this consenter. The host repeats it while a block is overdue. A
    * consenter has one vote for each step of a round, across restarts: the same vote again does nothing, and another one is a violation.
    */
   vote(draft: VoteDraft<Step>): void
@@ -134,9 +133,59 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
   roundOf(count: number, step?: Step): number
 }
 
+/** What a leader of a chained protocol proposes. The host builds the link. */
+export interface LinkDraft<Step extends string = string> extends Omit<ProposalDraft<Step>, 'value'> {
+  /** The value to extend, which was proposed in an earlier round. Default: none, for the first link of a chain. */
+  readonly parent?: Value | undefined
+}
+
+/** The place of a chained value. */
+export interface LinkPosition {
+  /** The only round in which a correct host delivers it as a proposal. */
+  readonly round: number
+  /** Undefined for the first link of a chain. */
+  readonly parent: Value | undefined
+}
+
+/** A leader's proposal in a chained protocol. The host has validated its batch and those of its ancestors. */
+export interface ChainProposal<Step extends string = string> extends Proposal<Step>, LinkPosition {}
+
 /**
- * A Byzantine agreement protocol for one block. The host creates a new one for each height and after each restart. Its methods are
- * synchronous, and an error from any of them, or from a timer, halts the channel on this node.
+ * What the host gives a chained protocol, in which a proposal extends a value that need not be final. Such a value is called a link. It has
+ * one block, or none if the host only needs more rounds to make earlier blocks final.
+ *
+ * One instance of the protocol agrees on a span of up to 16 blocks, which a config block ends early. The next instance begins in round 0,
+ * without a state, when the span's last block is final. The rules of {@link QuorumHost} apply.
+ */
+export interface ChainHost<Step extends string = string, State = unknown>
+  extends Omit<QuorumHost<Step, State>, 'previousProposer' | 'propose' | 'proposal' | 'decide'> {
+  /** The number of the span's first block. */
+  readonly height: number
+  /**
+   * Proposes a new link in the current round, which this consenter must lead. It may do so once, across restarts: ask `hasVoted('proposal')`.
+   * The link is built as soon as envelopes are waiting, or at once if its ancestors have a block that is not in the ledger yet. If this
+   * consenter lacks an ancestor, the host fetches it first. Until then, `hasVoted` is false, and a further call replaces the proposal.
+   */
+  propose(draft?: LinkDraft<Step>): void
+  /** Returns the leader's proposal for a round, once the host has found it valid. Whether its parent is the right one is for you to check. */
+  proposal(round: number): ChainProposal<Step> | undefined
+  /**
+   * Returns the round and the parent of a value, once the host knows all of its ancestors. The host fetches those of every value for which
+   * more than f consenters have voted, and then passes a vote for it to `receive` again.
+   */
+  linkOf(value: Value): LinkPosition | undefined
+  /**
+   * Reports that a value and all of its ancestors are final. The host then signs their blocks in order, which cannot be withdrawn. The call
+   * may be repeated, also for an older value.
+   *
+   * @param value the value of the certificate, which is the default, or one of its ancestors
+   */
+  decide(certificate: Certificate<Step>, value?: Value): void
+}
+
+/**
+ * A Byzantine agreement protocol. The host creates a new one for each block, or for each span of a chained protocol, and after each restart.
+ * Its methods are synchronous, and an error from any of them, or from a timer, halts the channel on this node.
  */
 export interface QuorumProtocol<Step extends string = string> {
   /** Returns the id of the consenter that leads a round. It must be the same on all consenters. */

@@ -4,7 +4,7 @@ import type { Value, Vote } from './ports.ts'
 const keyOf = ({ signer, step, round, value, lockRound }: Vote): string => `${signer} ${step} ${round} ${value} ${lockRound}`
 
 /**
- * Knows which votes and values the host has given a protocol at one height. It answers at once, without verifying a signature, so that a
+ * Knows which votes and values the host has given a protocol in one span. It answers at once, without verifying a signature, so that a
  * vote with a false proof is refused before it is logged. A logged one would halt the node at every start, even with a corrected plugin.
  */
 export class Provenance {

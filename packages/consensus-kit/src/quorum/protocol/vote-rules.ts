@@ -1,8 +1,10 @@
 import type { Committee } from '../agreement/committee.ts'
 import { DECISION, PROPOSAL, type Statement } from '../format/fields.ts'
+import { type Link, valueOfLink } from '../format/links.ts'
+import type { VoteMessage } from '../format/messages.ts'
 import { fromValue, isValue } from '../format/values.ts'
 import { QUOTES_PER_CONSENTER } from '../limits.ts'
-import type { Vote } from './ports.ts'
+import type { Value, Vote } from './ports.ts'
 
 /** The rules that every vote obeys, whatever the protocol. The host applies them to what arrives and to what its own protocol casts. */
 export class VoteRules {
@@ -48,6 +50,12 @@ export class VoteRules {
     return fromValue(proposal.value!).proposer !== leader && this.isNew(proposal)
   }
 
+  /** Returns whether a vote has the link that it must have: its own if it is a chained proposal, and otherwise none. */
+  hasRightLink(signer: number, { step, round, value, links }: VoteMessage, isChained: boolean): boolean {
+    if (!isChained || step !== PROPOSAL) return links === undefined
+    return links?.length === 1 && links[0]!.round === round && links[0]!.proposer === signer && isAncestry(value!, links)
+  }
+
   private flawOfStatement({ step, round, value, lockRound }: Statement, isHostStep: boolean): string | undefined {
     if (!isHostStep && !this.isDeclared(step)) return `has the step '${step}', which is not among ${this.steps.join(', ')}`
     if (!isRound(round)) return `has the round ${round}`
@@ -55,6 +63,11 @@ export class VoteRules {
       return `has the lockRound ${lockRound} in round ${round}`
     return value === undefined || isValue(value) ? undefined : 'has a value that is not from the host'
   }
+}
+
+/** Returns whether links are those of a value, of its parent and so on. */
+export function isAncestry(value: Value, links: readonly Link[]): boolean {
+  return links.every((link, i) => valueOfLink(link) === (i === 0 ? value : links[i - 1]!.parent))
 }
 
 /** Rounds stay far below the safe integers, so that a protocol's arithmetic on them is exact. */

@@ -1,14 +1,52 @@
 import type { Committee } from '../agreement/committee.ts'
 import { slotOf } from '../format/fields.ts'
-import type { Certificate, Vote, VoteWithProof } from './ports.ts'
+import type { Link } from '../format/links.ts'
+import type { Certificate, Value, Vote, VoteWithProof } from './ports.ts'
 
 /** A vote that came from its signer. A proposal has the ids of its envelopes. */
 export interface HeldVote extends VoteWithProof {
   readonly ids: readonly string[]
+  readonly links?: readonly Link[]
+}
+
+/** The votes in one step of one round. */
+interface Ballot {
+  /** The first vote of each signer. */
+  readonly first: Map<number, Vote>
+  /** By value and signer. A signer that has equivocated has several votes. */
+  readonly byValue: Map<Value | undefined, Map<number, Vote>>
+}
+
+/** The highest round in which each consenter has signed a vote. Consenters are in few different rounds, so a query does not sort them all. */
+class Progress {
+  private readonly rounds = new Map<number, number>()
+  private readonly counts = new Map<number, number>()
+
+  of(signer: number): number {
+    return this.rounds.get(signer) ?? -1
+  }
+
+  raise(signer: number, round: number): void {
+    const before = this.of(signer)
+    const staying = (this.counts.get(before) ?? 1) - 1
+    if (staying === 0) this.counts.delete(before)
+    else this.counts.set(before, staying)
+    this.counts.set(round, (this.counts.get(round) ?? 0) + 1)
+    this.rounds.set(signer, round)
+  }
+
+  roundOf(count: number): number {
+    let rest = count
+    for (const [round, consenters] of count < 1 ? [] : [...this.counts].sort(([a], [b]) => b - a)) {
+      rest -= consenters
+      if (rest <= 0) return round
+    }
+    return -1
+  }
 }
 
 /**
- * The votes of one height. A vote is counted once its round is real: when this consenter or f + 1 others have reached the round before it.
+ * The votes of one span. A vote is counted once its round is real: when this consenter or f + 1 others have reached the round before it.
  * A counted vote is never withdrawn. Later rounds a faulty consenter can invent without end, so the votes of only the highest one of each
  * sender wait here. The store's size thus depends on the rounds that have really happened, and a consenter that lags by any number of rounds
  * still learns where the others are.
@@ -19,12 +57,12 @@ export class VoteStore {
   private readonly currentRound: () => number
   /** The counted votes as their signers sent them, by signer, round and step. */
   private readonly held = new Map<string, HeldVote>()
-  /** The counted votes and those that they quote, by round and step. It has several votes of a signer that has equivocated. */
-  private readonly ballots = new Map<string, Vote[]>()
+  /** The counted votes and those that they quote, by round and step. */
+  private readonly ballots = new Map<string, Ballot>()
   /** The votes that are not counted yet, by signer. */
   private readonly waiting = new Map<number, HeldVote[]>()
-  /** The highest round in which each consenter has signed a vote, counted or not: by step, and under undefined for any step. */
-  private readonly reached = new Map<string | undefined, Map<number, number>>()
+  /** It includes the votes that are not counted yet: by step, and under undefined for any step. */
+  private readonly reached = new Map<string | undefined, Progress>()
   /** The highest round that f + 1 consenters have reached. */
   private supportedRound = 0
 
@@ -62,10 +100,11 @@ export class VoteStore {
     let hasRaised = false
     for (const { signer, step, round } of [vote, ...vote.proof])
       for (const key of [step, undefined]) {
-        const rounds = this.reached.get(key) ?? new Map<number, number>()
-        const before = rounds.get(signer) ?? -1
+        const progress = this.reached.get(key) ?? new Progress()
+        const before = progress.of(signer)
         if (round <= before) continue
-        this.reached.set(key, rounds.set(signer, round))
+        this.reached.set(key, progress)
+        progress.raise(signer, round)
         hasRaised ||= before < this.roundOf(this.committee.faults + 1, key)
       }
     if (vote.round > this.supportedRound) this.supportedRound = Math.max(0, this.roundOf(this.committee.faults + 1, undefined))
@@ -82,7 +121,7 @@ export class VoteStore {
       const [vote] = votes.splice(at, 1) as [HeldVote]
       if (votes.length === 0) this.waiting.delete(signer)
       this.held.set(`${signer} ${slotOf(vote.step, vote.round)}`, vote)
-      const { proof, ids: _, ...own } = vote
+      const { proof, ids: _, links: __, ...own } = vote
       const quoted = proof.filter((each) => this.insert(each))
       this.insert(own)
       return { vote, quoted }
@@ -92,22 +131,34 @@ export class VoteStore {
 
   /** Returns the first vote of each signer. */
   votes(step: string, round: number): Vote[] {
-    const first = new Map<number, Vote>()
-    for (const vote of this.ballots.get(slotOf(step, round)) ?? []) if (!first.has(vote.signer)) first.set(vote.signer, vote)
-    return [...first.values()]
+    return [...(this.ballots.get(slotOf(step, round))?.first.values() ?? [])]
   }
 
   /** Two quorums share a correct consenter, which votes once, so at most one value has a certificate. */
   certificate(step: string, round: number): Certificate | undefined {
-    const all = this.ballots.get(slotOf(step, round)) ?? []
-    if (all.length < this.committee.quorum) return undefined
-    for (const [value, votes] of Map.groupBy(all, (vote) => vote.value))
-      if (votes.length >= this.committee.quorum) return { step, round, value, votes }
+    for (const [value, votes] of this.ballots.get(slotOf(step, round))?.byValue ?? [])
+      if (votes.size >= this.committee.quorum) return { step, round, value, votes: [...votes.values()] }
     return undefined
   }
 
   roundOf(count: number, step: string | undefined): number {
-    return [...(this.reached.get(step)?.values() ?? [])].sort((a, b) => b - a)[count - 1] ?? -1
+    return this.reached.get(step)?.roundOf(count) ?? -1
+  }
+
+  /** Returns the counted votes, in groups that have the same round, step and value. */
+  tallies(): Vote[][] {
+    return [...this.ballots.values()].flatMap(({ byValue }) => [...byValue.values()].map((votes) => [...votes.values()]))
+  }
+
+  /** Returns one vote for a value from each step and round that has any. */
+  samplesFor(value: Value): Vote[] {
+    return [...this.ballots.values()].flatMap(({ byValue }) => byValue.get(value)?.values().next().value ?? [])
+  }
+
+  /** Returns the rounds that have a counted vote, in ascending order. */
+  rounds(): number[] {
+    const rounds = this.ballots.values().map(({ first }) => first.values().next().value!.round)
+    return [...new Set(rounds)].sort((a, b) => a - b)
   }
 
   /** Drops a counted proposal with its ids. The votes that it quotes stay counted. */
@@ -117,10 +168,12 @@ export class VoteStore {
 
   private insert(vote: Vote): boolean {
     const key = slotOf(vote.step, vote.round)
-    const votes = this.ballots.get(key) ?? []
-    if (votes.some(({ signer, value }) => signer === vote.signer && value === vote.value)) return false
-    votes.push(Object.freeze(vote))
-    this.ballots.set(key, votes)
+    const ballot: Ballot = this.ballots.get(key) ?? { first: new Map(), byValue: new Map() }
+    const like = ballot.byValue.get(vote.value) ?? new Map<number, Vote>()
+    if (like.has(vote.signer)) return false
+    this.ballots.set(key, ballot)
+    ballot.byValue.set(vote.value, like.set(vote.signer, Object.freeze(vote)))
+    if (!ballot.first.has(vote.signer)) ballot.first.set(vote.signer, vote)
     return true
   }
 }

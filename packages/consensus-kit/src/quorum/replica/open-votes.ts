@@ -3,6 +3,7 @@ import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import { claimEpochFolder } from '../../epoch-folder.ts'
 import { setAside } from '../../set-aside.ts'
+import { firstOfSpan, firstVotedHeight } from '../agreement/span-bounds.ts'
 import { BftError } from '../errors.ts'
 import type { VoteRecord } from '../format/records.ts'
 import { MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
@@ -11,6 +12,7 @@ import { VoteLog, type VoteLogOptions } from './vote-log.ts'
 export interface OpenVotesDeps extends Pick<VoteLogOptions, 'readFormer'> {
   readonly host: ChannelHost
   readonly logger: Logger
+  readonly isChained: boolean
   /** The folder for the vote logs of all channels. */
   readonly folder: string
   readonly signal: AbortSignal
@@ -18,23 +20,24 @@ export interface OpenVotesDeps extends Pick<VoteLogOptions, 'readFormer'> {
   readonly onDelay: () => void
 }
 
-/** A log, and its votes for the heights that the chain has not reached. */
+/** A log, and its votes for the spans that the chain has not passed. */
 export interface Votes {
   readonly log: VoteLog
   readonly records: readonly VoteRecord[]
 }
 
 /**
- * Opens a channel's vote log, and makes up for the votes that it may lack: voting twice at one height would make this consenter one of the
+ * Opens a channel's vote log, and makes up for the votes that it may lack: voting twice in one span would make this consenter one of the
  * f faulty ones. Resolves with undefined if the signal aborts.
  *
  * @throws BftError BFT_VOTE_LOG_FORMAT; DiskError; OrderError
  */
 export async function openVotes(deps: OpenVotesDeps): Promise<Votes | undefined> {
-  const { host, logger, signal, readFormer } = deps
+  const { host, logger, signal, readFormer, isChained } = deps
   const { environment, recovery } = host
   const folder = await claimEpochFolder(deps.folder, host)
-  const durableTip = (): number => host.tip.number - host.load.blocks
+  // The last config block may not be durable, so the records of a span that it has ended stay a little longer.
+  const durableTip = (): number => firstOfSpan({ number: host.tip.number - host.load.blocks, lastConfig: 0 }, isChained) - 1
   const open = () => VoteLog.open({ environment, readFormer, folder, segmentBytes: VOTE_SEGMENT_BYTES, durableTip })
   let damage: unknown
   const found = await open().catch((error: unknown) => {
@@ -63,17 +66,17 @@ function mayHaveVoted({ recovery, tip, config, identity, genesisNumber, genesisC
   return tip.number > (findConsenter(genesisConfig, identity) === undefined ? tip.lastConfig : genesisNumber)
 }
 
-async function makeUp({ log, records }: Votes, { host, logger }: OpenVotesDeps): Promise<Votes> {
+async function makeUp({ log, records }: Votes, { host, logger, isChained }: OpenVotesDeps): Promise<Votes> {
   const { recovery, tip } = host
-  const next = tip.number + 1
+  const next = firstOfSpan(tip, isChained)
   // A quorum has voted on the last block, so if consenters were only moved, enough of them keep their votes.
   const hasAllVotes = !recovery.isRestored || (recovery.isCopy && log.reaches(tip.number))
   const startsOver = recovery.isPending && (!hasAllVotes || log.firstHeight > next)
   if (startsOver) {
     // With more than f consenters restored, none of them would ever vote. The operator has accepted the longest chain instead.
-    const height = recovery.lost === undefined ? next + MAX_VOTE_LEAD : 0
+    const height = recovery.lost === undefined ? tip.number + 1 + MAX_VOTE_LEAD : 0
     await log.startAt(height)
-    logger.info({ height }, 'this consenter has caught up, and votes from the given height')
+    logger.info({ height: firstVotedHeight(height, isChained) }, 'this consenter has caught up, and votes from the given height')
   } else if (log.isMissing) {
     // From now on, a missing log is a lost one.
     await log.startAt(0)

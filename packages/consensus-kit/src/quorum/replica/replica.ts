@@ -1,13 +1,12 @@
-import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, type Decided, OrderError, type Tip } from '@heddle/api/ordering-service'
 import { asBuffer } from '@heddle/api/utilities'
 import { Committee } from '../agreement/committee.ts'
 import { OpenHeights, type OpenHeightsOptions } from '../agreement/open-heights.ts'
-import type { Candidate, DropReason, Equivocation, Outgoing, TickState } from '../agreement/types.ts'
+import type { Candidate, DropReason, Equivocation, Opening, Outgoing, TickState, Validation } from '../agreement/types.ts'
 import { consenterMetadata, proposerOf } from '../format/block-metadata.ts'
 import type { HeightMessage } from '../format/messages.ts'
-import { fromValue, type NamedBatch, withIds } from '../format/values.ts'
+import { fromValue, keysOf, type NamedBatch, withIds } from '../format/values.ts'
 import { MessageSigner, type Parent } from './message-signer.ts'
 import type { VoteLog } from './vote-log.ts'
 
@@ -57,7 +56,10 @@ export class Replica {
     this.deps = deps
     this.signer = new MessageSigner(host)
     this.tip = host.tip
-    const committee = new Committee(host.config.consenters.map(({ id }) => id))
+    const committee = new Committee(
+      host.config.consenters.map(({ id }) => id),
+      setup.consentersPerFault,
+    )
     this.core = new OpenHeights({ self, committee, setup, timeoutTicks, tickMs, records, tip: chainEnd(host.tip) })
   }
 
@@ -82,7 +84,7 @@ export class Replica {
 
   /** Authenticates and handles a message that has just passed `screen`. Resolves with the reason if it was dropped. */
   async receive(from: number, message: HeightMessage): Promise<DropReason | 'forged' | undefined> {
-    if (!(await this.signer.isAuthentic(this.parentOf(message.height), from, message))) return 'forged'
+    if (!(await this.signer.isAuthentic(this.parentOf(message), from, message))) return 'forged'
     if (this.isStopped) return 'late'
     try {
       const dropped = this.core.step(from, message)
@@ -95,18 +97,23 @@ export class Replica {
   }
 
   /**
-   * Proposes a batch for the latest height, if it passes the check that the other consenters will apply and this one still leads then.
+   * Proposes a batch for an opening, if it passes the check that the other consenters will apply and the opening is still there then.
    *
    * @returns why it is invalid, if it is
    */
-  async propose(batch: NamedBatch): Promise<OrderError | undefined> {
-    const { latest } = this.core
-    const digest = await this.check(latest.number, batch)
-    if (this.isStopped || this.core.latest !== latest || !latest.canPropose) return undefined
+  async propose(opening: Opening, batch: NamedBatch): Promise<OrderError | undefined> {
+    const digest = await this.check(opening, batch)
+    const current = this.core.latest.opening
+    if (this.isStopped || current?.height !== opening.height || current.parent !== opening.parent) return undefined
     if (digest instanceof OrderError) return digest
     this.core.propose(digest, batch)
     this.flush()
     return undefined
+  }
+
+  proposeEmptyLink(): void {
+    this.core.latest.propose()
+    this.flush()
   }
 
   tick(state: TickState): void {
@@ -122,8 +129,10 @@ export class Replica {
     this.flush()
   }
 
-  private parentOf(height: number): Parent {
-    const parent = height === this.tip.number + 1 ? this.tip : this.unsealed?.block
+  /** Returns the block before that of a seal. No other message depends on it. */
+  private parentOf({ type, height }: HeightMessage): Parent {
+    if (type !== 'seal' || height === this.tip.number + 1) return this.tip
+    const parent = this.unsealed?.block
     if (parent?.number !== height - 1) throw new Error(`height ${height} is not open after block ${this.tip.number}`)
     return parent
   }
@@ -136,12 +145,12 @@ export class Replica {
       while (!this.isStopped) {
         this.noteUnsealed()
         this.handleOutput()
-        const { number, block, seals } = this.core.first
-        const signatures = block && seals.quorum
+        const { block, next } = this.core.first.finality
+        const signatures = block && next!.quorum
         if (block === undefined || signatures === undefined) break
         const { batch, value } = block
         const metadata = consenterMetadata(fromValue(value).proposer)
-        events.stored(host.decide({ number, batch, consenterMetadata: metadata, signatures }), batch.ids)
+        events.stored(host.decide({ number: next!.height, batch, consenterMetadata: metadata, signatures }), batch.ids)
       }
     } catch (error) {
       events.failed(error)
@@ -153,10 +162,10 @@ export class Replica {
 
   private noteUnsealed(): void {
     const { first, latest } = this.core
-    if (first === latest || this.unsealed !== undefined) return
-    const { value, batch } = first.block!
+    if (latest.finality.lastOpen === this.tip.number + 1 || this.unsealed !== undefined) return
+    const { value, batch } = first.finality.block!
     const { header, headerHash } = this.signer.draft(this.tip, value)
-    const keys = new Set(batch.envelopes.map(replayKey))
+    const keys = keysOf(batch)
     this.unsealed = { block: { number: header.number, headerHash }, keys }
     this.deps.events.decided(keys)
   }
@@ -169,7 +178,7 @@ export class Replica {
     for (const { height, batch } of shared) events.shared(height, batch)
     for (const vote of votes) {
       // Signing overlaps the sync. The signature does not leave this node before both are done.
-      const signed = this.signer.sign(this.parentOf(vote.message.height), vote.message)
+      const signed = this.signer.sign(this.parentOf(vote.message), vote.message)
       // A decided value stays decided, so a seal does not wait for the vote log. It waits until the block two heights before is
       // durable, because `MAX_VOTE_LEAD` assumes that.
       const isSeal = vote.message.type === 'seal'
@@ -192,14 +201,14 @@ export class Replica {
     this.flush()
   }
 
-  private async validate(candidate: Candidate): Promise<void> {
+  private async validate(candidate: Validation): Promise<void> {
     const { height, ids } = candidate
     const { digest, isConfig } = fromValue(candidate.value)
     const fetched = await this.deps.fetch(candidate).catch((error: OrderError) => error)
     const parts = fetched instanceof OrderError ? [] : fetched
     const envelopes = isConfig ? [new EnvelopeView(Buffer.concat(parts.map(({ bytes }) => bytes)))] : parts
     const batch = { envelopes, ids, isConfig }
-    let found = fetched instanceof OrderError ? fetched : await this.check(height, batch)
+    let found = fetched instanceof OrderError ? fetched : await this.check(candidate, batch)
     if (this.isStopped || height <= this.tip.number) return
     if (typeof found === 'string' && found !== digest)
       found = new OrderError('ORDER_BAD_DECISION', 'the envelopes are not those of the proposed value')
@@ -210,15 +219,22 @@ export class Replica {
   }
 
   /** Validates a batch for a height, and resolves with its data hash or with why it is invalid. Leaders and voters share this rule. */
-  private async check(height: number, batch: NamedBatch): Promise<string | OrderError> {
+  private async check({ height, after }: Pick<Opening, 'height' | 'after'>, batch: NamedBatch): Promise<string | OrderError> {
     const { host } = this.deps
     // The host knows only the chain, which the parent may join at any time during the check.
-    const parentKeys = height > this.tip.number + 1 ? this.unsealed?.keys : undefined
+    const unsealed = height > this.tip.number + 1 && this.unsealed !== undefined ? [this.unsealed.keys] : []
+    const earlier = [...unsealed, ...after.map(keysOf)]
     try {
       await host.verify(batch)
-      if (parentKeys !== undefined && batch.envelopes.some((envelope) => parentKeys.has(replayKey(envelope))))
-        return new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction of the previous block')
-      return asBuffer(host.draft(this.parentOf(height), batch, new Uint8Array(0)).header.dataHash).toString('hex')
+      if (
+        earlier.some((keys) =>
+          keysOf(batch)
+            .values()
+            .some((key) => keys.has(key)),
+        )
+      )
+        return new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction of a previous block')
+      return asBuffer(host.draft(this.tip, batch, new Uint8Array(0)).header.dataHash).toString('hex')
     } catch (cause) {
       // Whatever a faulty leader's batch causes must not stop this node.
       return cause instanceof OrderError ? cause : new OrderError('ORDER_UNAVAILABLE', String(cause), {}, { cause })
@@ -227,5 +243,5 @@ export class Replica {
 }
 
 function chainEnd(tip: Tip) {
-  return { number: tip.number, proposer: proposerOf(tip.consenterMetadata) }
+  return { number: tip.number, lastConfig: tip.lastConfig, proposer: proposerOf(tip.consenterMetadata) }
 }

@@ -41,7 +41,7 @@ export interface VoteLogOptions {
   readonly folder: string
   /** The size in bytes at which a new segment starts. */
   readonly segmentBytes: number
-  /** Returns the number of the last durable block. Records up to that height are no longer needed. */
+  /** Returns the number of the last durable block that has ended a span. Records up to that height are no longer needed. */
   readonly durableTip: () => number
 }
 
@@ -59,6 +59,8 @@ export class VoteLog {
   private current: SegmentFile | undefined
   /** One more than the highest height of any record. */
   private nextBase = 0
+  /** The highest block that a logged link has. The height of a record is only the first one of its span. */
+  private lastLinked = -1
   private queued: VoteRecord[] = []
   private flushed: Promise<void> = Promise.resolve()
   private failure: { readonly error: unknown } | undefined
@@ -110,9 +112,9 @@ export class VoteLog {
     return this.segments.length === 0
   }
 
-  /** Returns whether the log has a record of a height or a later one, or starts after it. */
+  /** Returns whether the log had a record of a height or a later one when it was opened, or starts after it. */
   reaches(height: number): boolean {
-    return this.nextBase > height
+    return this.nextBase > height || this.lastLinked >= height
   }
 
   /** Resolves when these records and all earlier ones are durable. After one failure, every call rejects. */
@@ -206,6 +208,7 @@ export class VoteLog {
     for await (const each of scanFrames(file, layout, end)) {
       for (const record of decodeRecords(each.body, this.options.readFormer)) {
         this.nextBase = Math.max(this.nextBase, record.height + 1)
+        if (record.type === 'link') this.lastLinked = Math.max(this.lastLinked, record.link.number)
         if (record.height > this.options.durableTip()) records.push(record)
       }
       end = each.end

@@ -16,9 +16,9 @@ const ROLES = ['faulty', 'faulty', 'faulty', 'faulty', 'faulty', 'twin', 'twin',
 const FORGERIES = ['two proposals in a round', 'invented votes'] as const
 const FORGER_SHARE = 0.3
 
-/** Returns f, the number of faulty consenters that Fabric's block validation policy tolerates among `consenters`. */
-export function toleratedFaults(consenters: number): number {
-  return Math.floor((consenters - 1) / 3)
+/** Returns f, the number of faulty consenters that a protocol tolerates among `consenters`: by default, as many as Fabric's peers do. */
+export function toleratedFaults(consenters: number, consentersPerFault = 3): number {
+  return Math.floor((consenters - 1) / consentersPerFault)
 }
 
 /** Returns q, the number of signatures that Fabric requires on a block. It exceeds 2f + 1 unless n is 3f + 1. */
@@ -36,9 +36,11 @@ export function withAdversary(base: Plan, limits: PlanLimits, behaviors: readonl
   const timeoutMs = limits.roundTimeoutMs ?? DEFAULT_TIMEOUT_MS
   const duration = DURATION_TIMEOUTS * timeoutMs
   const focused = focus.faults ?? []
-  const roles = drawRoles(base.nodes, rng.fork('roles'), focused)
-  const spare = toleratedFaults(base.nodes) - roles.faulty.length - roles.forgetful.length
-  const byzantine = { ...roles, timeoutMs }
+  const { consentersPerFault } = limits
+  const tolerated = toleratedFaults(base.nodes, consentersPerFault)
+  const roles = drawRoles(base.nodes, tolerated, rng.fork('roles'), focused)
+  const spare = tolerated - roles.faulty.length - roles.forgetful.length
+  const byzantine = { ...roles, timeoutMs, consentersPerFault }
   const faults = [
     ...ordinaryFaults(base, byzantine, duration, rng.fork('ordinary'), focused),
     ...attacks(byzantine, behaviors, duration, rng.fork('attacks'), focused),
@@ -58,12 +60,12 @@ export function withAdversary(base: Plan, limits: PlanLimits, behaviors: readonl
   }
 }
 
-function drawRoles(nodes: number, rng: Rng, focused: readonly string[]): Omit<ByzantinePlan, 'timeoutMs'> {
+function drawRoles(nodes: number, tolerated: number, rng: Rng, focused: readonly string[]): Omit<ByzantinePlan, 'timeoutMs'> {
   const order = rng.shuffle(Array.from({ length: nodes }, (_, i) => i))
   // The first consenter usually leads first, which saves the time to depose others.
   const candidates = rng.chance(0.5) ? [0, ...order.filter((node) => node !== 0)] : order
   const roles = { faulty: [] as number[], twins: [] as number[], forgetful: [] as number[] }
-  for (const node of candidates.slice(0, toleratedFaults(nodes))) {
+  for (const node of candidates.slice(0, tolerated)) {
     const drawn = rng.pick(ROLES)
     const role = ROLES.find((each) => focused.includes(each)) ?? drawn
     if (role === 'forgetful') roles.forgetful.push(node)

@@ -26,7 +26,10 @@ function isCorrupt({ plan }: World, { index }: SimNode): boolean {
 /** Returns whether these consenters tolerate the faulty nodes among them. */
 function areSafe(world: World, consenters: readonly SimNode[]): boolean {
   const corrupt = consenters.filter((node) => isCorrupt(world, node))
-  return consenters.length >= MIN_CONSENTERS && corrupt.length <= toleratedFaults(consenters.length)
+  return (
+    consenters.length >= MIN_CONSENTERS &&
+    corrupt.length <= toleratedFaults(consenters.length, world.plan.byzantine!.consentersPerFault)
+  )
 }
 
 /** Removes a consenter, unless the others would then have more faulty nodes among them than they tolerate. */

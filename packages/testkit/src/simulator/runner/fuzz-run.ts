@@ -52,7 +52,7 @@ export async function runFuzzer(run: FuzzRun): Promise<number> {
 /** Searches in child processes, and saves the findings. */
 export async function fuzzTarget(run: FuzzRun): Promise<SavedReport> {
   const { plugin, options } = await loadFuzzTarget(run.target)
-  await requireProtocol(plugin, options)
+  const protocol = await requireProtocol(plugin, options)
   const jobs = run.replay === undefined ? (run.jobs ?? availableParallelism()) : 1
   const script = new URL(import.meta.url.endsWith('.ts') ? './fuzz-child.ts' : './fuzz-child.js', import.meta.url)
   const children = Array.from({ length: jobs }, () =>
@@ -77,14 +77,13 @@ export async function fuzzTarget(run: FuzzRun): Promise<SavedReport> {
     const limit = run.seconds === undefined ? `${run.schedules} schedules` : `${run.seconds} s`
     if (run.replay === undefined)
       log(`${plugin.name}: searching for up to ${limit}, in ${jobs} ${jobs === 1 ? 'process' : 'processes'}`)
-    const report = await searchOn(children.map(workerOf), plugin, run)
+    const report = await searchOn(children.map(workerOf), plugin, protocol, run)
     const name = run.replayFile?.replace(/\.json$/, '')
     const pageOf = (kind: string): string => `${name ?? `${fileNameOf(plugin.name)}-${kind}`}.html`
     const violations = await Promise.all(
       report.violations.map((each, i) => save(each, i === 0 ? (run.html ?? pageOf('violation')) : pageOf('stall'), run)),
     )
-    const warnings = await Promise.all(report.warnings.map((each) => save(each, pageOf('warning'), run)))
-    return { plugin: plugin.name, ...report, violations, warnings }
+    return { plugin: plugin.name, ...report, violations }
   } finally {
     clearInterval(progress)
     await Promise.all(children.map((child) => child.kill()))
@@ -106,19 +105,14 @@ async function save(drawn: Drawn, page: string, { command, replayFile }: FuzzRun
   }
 }
 
-export function printFuzzReport({ plugin, schedules, seconds, skipped, violations, warnings }: SavedReport): void {
+export function printFuzzReport({ plugin, schedules, seconds, skipped, violations }: SavedReport): void {
   const filesOf = ({ html, replay, problem }: SavedReport['violations'][number]): string =>
     problem === undefined ? `  diagram: ${html}\n  replay:  ${replay}\n` : `  not saved: ${problem}\n`
   const verdict = violations.length > 0 ? `a violation of "${violations[0]!.checker}"` : 'no violation'
   const note = skipped ? `; ${skipped} of its actions were no longer possible` : ''
   const summary = `${plugin}: ${verdict} in ${schedules} ${schedules === 1 ? 'schedule' : 'schedules'} (${seconds.toFixed(1)} s)${note}
 `
-  const warned =
-    'Warning: the protocol stalls if votes between correct consenters are lost, as they are when a node restarts or a link fails.'
-  const parts = [
-    // A terminal shows the end, so the worst finding comes last.
-    ...violations.toReversed().map((each) => `${each.explanation}${filesOf(each)}`),
-    ...(violations.length > 0 ? [] : warnings).map((each) => `${each.explanation}${filesOf(each)}${warned}\n`),
-  ]
+  // A terminal shows the end, so the worst finding comes last.
+  const parts = violations.toReversed().map((each) => `${each.explanation}${filesOf(each)}`)
   process.stdout.write(printable([...parts, summary].join('\n')))
 }

@@ -1,5 +1,6 @@
 import { loadPlugin } from '@heddle/sdk'
 import type { PluginOptions } from '../../conformance/fixture.ts'
+import { protocolOf } from '../../fuzzer/fuzz.ts'
 import { completeSubject } from '../complete-subject.ts'
 import { limitsOf } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
@@ -32,7 +33,8 @@ export async function loadTarget({ module, options }: SimulationTarget, mustBeSi
     throw new RangeError(
       `${plugin.name} does not declare simulable: true; a simulated plugin takes time, randomness, disk and network only from its environment`,
     )
-  return { plugin, plan: () => ({ options: checked }) }
+  const consentersPerFault = (await protocolOf(plugin, checked as PluginOptions))?.consentersPerFault
+  return { plugin, plan: () => ({ options: checked, consentersPerFault }) }
 }
 
 /** Loads the plugin of a target for the fuzzer, which needs nothing from its environment. A subject gives the options of its first seed. */

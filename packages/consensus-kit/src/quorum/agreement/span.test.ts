@@ -65,13 +65,15 @@ class Consenter {
     }
     const setup = {
       steps: ['yes', ...WAKES],
+      isChained: false,
+      consentersPerFault: 3,
       join,
       halt: (error: Error) => {
         this.halted = error
       },
       environment: { logger: silentLogger, random: seededRandom('') },
     }
-    const tip = { number: 0, proposer: undefined }
+    const tip = { number: 0, lastConfig: 0, proposer: undefined }
     this.core = new OpenHeights({
       self: id,
       committee: new Committee([1, 2, 3, 4]),
@@ -251,14 +253,14 @@ describe('proposals', () => {
     expect(node.drain()).toEqual(['proposal r0'])
     expect(node.host.proposal(0)?.value).toBe(X)
     node.act((host) => [host.enterRound(4), host.propose(), host.enterRound(5)])
-    expect(node.core.latest.canPropose).toBe(false)
+    expect(node.core.latest.opening).toBeUndefined()
   })
 
   it('of an earlier value wait for its batch, which the host fetches', () => {
     const node = new Consenter(2)
     node.receive([1, 3], vote('yes', X))
     expect(node.act((host) => [host.enterRound(1), host.propose({ value: X, proof: host.votes('yes', 0) })])).toEqual([])
-    expect(node.tick(2)).toEqual([3, 4, 1, 3].map((id) => `batch-request to ${id}`))
+    expect(node.tick(2, false)).toEqual([3, 4, 1, 3].map((id) => `batch-request to ${id}`))
     expect(node.receive(3, { type: 'batch', height: 1, value: Y, ids })).toEqual(['dropped: late'])
     expect(node.receive(3, { type: 'batch', height: 1, value: X, ids })).toEqual(['proposal r1'])
   })
@@ -381,10 +383,22 @@ describe('votes', () => {
     expect([...new Set(node.received)]).toEqual(['yes r0 from 1', 'yes r0 from 3'])
   })
 
-  it('are repeated for the last two rounds', () => {
+  it('are repeated for the last two rounds, and while envelopes wait also for each older round in turn', () => {
     const node = new Consenter(1)
-    for (const round of [2, 3, 4]) node.act((host) => [host.enterRound(round), host.vote({ step: 'yes' })])
-    expect(node.tick(1)).toEqual(['yes r3', 'yes r4'])
+    for (const round of [1, 2, 3, 4, 5, 6, 7]) node.act((host) => [host.enterRound(round), host.vote({ step: 'yes' })])
+    const repeated = (hasWork: boolean) =>
+      node
+        .tick(1, hasWork)
+        .flatMap((line) => /^yes r(\d)/.exec(line)?.[1] ?? [])
+        .join('')
+    expect([false, true, true, true].map(repeated)).toEqual(['67', '34567', '1267', '34567'])
+  })
+
+  it('of older rounds make a consenter ask for the proposals that it has missed', () => {
+    const node = new Consenter(4)
+    node.receive(1, vote('proposal', X))
+    for (const round of [1, 2]) node.act((host) => [host.enterRound(round), host.vote({ step: 'yes' })])
+    expect(node.tick(1).filter((line) => line.includes('request'))).toEqual([3, 2].map((id) => `proposal-request to ${id}`))
   })
 
   it.each<[string, string, number, VoteMessage]>([
@@ -460,7 +474,10 @@ it('a decided block is complete once its batch has been fetched and a quorum has
   const node = new Consenter(4)
   node.decide(X)
   for (const from of [1, 2]) node.core.step(from, { type: 'seal', height: 1, value: X, nonce: UNSIGNED, signature: UNSIGNED })
-  expect([node.core.first.block, node.tick(1, false)]).toEqual([undefined, expect.arrayContaining(['batch-request to 1'])])
+  expect([node.core.first.finality.block, node.tick(1, false)]).toEqual([
+    undefined,
+    expect.arrayContaining(['batch-request to 1']),
+  ])
   node.receive(1, { type: 'batch', height: 1, value: X, ids })
-  expect([node.core.first.block, node.core.first.seals.quorum?.length]).toEqual([{ value: X, batch }, 3])
+  expect([node.core.first.finality.block, node.core.first.finality.next!.quorum?.length]).toEqual([{ value: X, batch }, 3])
 })

@@ -1,0 +1,20 @@
+// A span is the heights that one instance of a protocol agrees on: a single one, or several if the protocol is chained. Its bounds follow
+// from the chain alone, so that a consenter which has only fetched blocks knows them too.
+
+import type { Tip } from '@heddle/api/ordering-service'
+import { CHAINED_SPAN_BLOCKS } from '../limits.ts'
+
+/** Returns the first height of the span that continues a chain. A config block ends its span. */
+export function firstOfSpan({ number, lastConfig }: Pick<Tip, 'number' | 'lastConfig'>, isChained: boolean): number {
+  return 1 + (isChained ? Math.max(lastConfig, number - (number % CHAINED_SPAN_BLOCKS)) : number)
+}
+
+/** Returns the last height that a span may have. */
+export function lastOfSpan(first: number, isChained: boolean): number {
+  return isChained ? Math.ceil(first / CHAINED_SPAN_BLOCKS) * CHAINED_SPAN_BLOCKS : first
+}
+
+/** Returns where the first span begins that begins at a height or later, unless a config block comes first. */
+export function firstVotedHeight(height: number, isChained: boolean): number {
+  return lastOfSpan(height - 1, isChained) + 1
+}
