@@ -116,7 +116,8 @@ export function consenterNode(
     const known = identityOf(node)
     return known !== undefined && consenterKey(known) === key
   }
-  return nodes.find(hasKey) ?? [commonName, host].find((name) => name !== undefined && nodes.includes(name))
+  const named = [commonName, host].filter((name) => name !== undefined).filter((name) => nodes.includes(name))
+  return named.find(hasKey) ?? nodes.find(hasKey) ?? named[0]
 }
 
 interface ParsedIdentity {

@@ -66,6 +66,11 @@ export const MAX_IDS_PER_MESSAGE = 1024
 export const MAX_ANNOUNCED_IDS = 10_000
 /** This many of the oldest envelopes are announced again in each period, so that a consenter that has restarted soon has work. */
 export const ALWAYS_REPEATED_IDS = 16
+/**
+ * A client mostly sends an envelope to all consenters. So a consenter first announces it only to this many others and to the leader, and sends
+ * at least this many heartbeats per tick. In a committee of up to seven, those are all others.
+ */
+export const NEIGHBORS = 6
 /** The copies of an envelope that a consenter gets at full speed: one, and one after a restart. Any others come at the given rate. */
 export const FREE_COPIES = 2
 export const EXTRA_COPY_BYTES_PER_MS = 8

@@ -50,6 +50,8 @@ export class Span {
   private lastPassed: VoteWithProof | undefined
   private isCounting = false
   private ticksSinceRepeat = 0
+  /** For how long the next block has been final without joining the chain. */
+  private sealingTicks = 0
   /** Whether a block has joined the chain since the last repetition. */
   private hasAdvanced = false
 
@@ -185,13 +187,15 @@ export class Span {
   advance(tip: number): void {
     this.links.tip = tip
     this.hasAdvanced = tip >= this.number
+    this.sealingTicks = 0
     this.batches.prune()
     this.adoptOrphans()
   }
 
   /** @param isLeaderSilent whether the leader has sent nothing for a round timeout, or has said that it stops */
   tick({ hasWork, isTransferring }: TickState, isLeaderSilent: boolean): void {
-    if (++this.ticksSinceRepeat >= Math.ceil(this.context.timeoutTicks / RESENDS_PER_TIMEOUT)) this.repeat(hasWork)
+    if (this.finality.isSealing) this.sealingTicks++
+    if (++this.ticksSinceRepeat >= this.periodTicks) this.repeat(hasWork)
     if ((hasWork || this.protocol.replacesIdleLeader === true) && this.mustReportLeader(isLeaderSilent)) {
       this.failedRound = this.round
       this.call(() => this.protocol.leaderFailed?.())
@@ -208,12 +212,17 @@ export class Span {
   /** Lets idle ticks pass at once. If they would have repeated messages, the next tick does. */
   skip(ticks: number): void {
     this.ticksSinceRepeat += ticks
+    if (this.finality.isSealing) this.sealingTicks += ticks
     this.host.skip(ticks)
   }
 
   /** Names a consenter that keeps leaving out a valid envelope. Its new proposals are refused. */
   oppose(censor: number): void {
     this.distrusted.add(censor)
+  }
+
+  private get periodTicks(): number {
+    return Math.ceil(this.context.timeoutTicks / RESENDS_PER_TIMEOUT)
   }
 
   private leaderOf(round: number): number {
@@ -335,7 +344,8 @@ export class Span {
     this.hasAdvanced = false
     if (!hasAdvanced && !isResting) {
       this.repeater.repeat(this.round, hasWork, isUrgent)
-      if (finality.isSealing) this.host.passOnDecision()
+      // A certificate from all to all costs far more than the votes did, so the seals get a whole period first.
+      if (this.sealingTicks >= this.periodTicks) this.host.passOnDecision()
     }
     this.batches.nextPeriod(this.missing)
   }

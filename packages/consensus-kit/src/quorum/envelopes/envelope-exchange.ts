@@ -3,6 +3,7 @@ import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
 import type { EnvelopeMessage, QuorumMessage } from '../format/messages.ts'
 import { idOf } from '../format/values.ts'
+import { NEIGHBORS } from '../limits.ts'
 import type { BftTimeouts } from '../options.ts'
 import { EnvelopeFetcher } from './envelope-fetcher.ts'
 import { EnvelopePool, type PoolEntry } from './envelope-pool.ts'
@@ -44,7 +45,7 @@ export class EnvelopeExchange {
     const intake = new ForwardIntake({ ...deps, pool })
     this.deps = deps
     this.pool = pool
-    this.monitor = new PoolMonitor({ ...deps, pool })
+    this.monitor = new PoolMonitor({ ...deps, pool, hasDistantOthers: () => deps.host.config.consenters.length > NEIGHBORS + 1 })
     this.fetcher = new EnvelopeFetcher({
       ...deps,
       pool,

@@ -7,15 +7,21 @@ export interface PoolMonitorDeps {
   readonly pool: EnvelopePool
   readonly clock: Clock
   readonly timeouts: () => BftTimeouts
-  /** Tells all consenters that this one has these envelopes. */
-  readonly announce: (entries: readonly PoolEntry[], isRepeat: boolean) => void
+  readonly hasDistantOthers: () => boolean
+  /** Tells other consenters that this one has these envelopes. */
+  readonly announce: (entries: readonly PoolEntry[], audience: Audience) => void
 }
+
+/** `near` is the neighbors and the leader. `idle` is all consenters whose links are not busy. */
+export type Audience = 'near' | 'all' | 'idle'
 
 /** Watches the envelopes that wait: it announces them, gives up on those that do not advance, and notices a leader that leaves them out. */
 export class PoolMonitor {
   private readonly deps: PoolMonitorDeps
   private fresh: PoolEntry[] = []
   private freshBytes = 0
+  /** The envelopes that only some consenters were told of, and that have not been repeated yet. */
+  private probed: PoolEntry[] = []
   private isScheduled = false
   private incumbent: number | undefined
   private incumbentSince = 0
@@ -36,7 +42,7 @@ export class PoolMonitor {
     const fitsProposal = length < PROPOSAL_WINDOW_BYTES.initial && this.freshBytes < PROPOSAL_WINDOW_BYTES.max
     if (this.isScheduled || (entry.waiters.length > 0 && fitsProposal)) return
     this.isScheduled = true
-    microtask(() => this.announceFresh())
+    microtask(() => this.announceFresh('all'))
   }
 
   /** Returns whether the consenter that proposed the tip keeps leaving out envelopes. Only a block of another one clears it. */
@@ -52,7 +58,8 @@ export class PoolMonitor {
     const [now, period] = [clock.monotonic(), repeatInterval(this.deps.timeouts())]
     const repeated: PoolEntry[] = []
     let [position, longestWait, isLate] = [0, 0, false]
-    this.announceFresh()
+    if (this.probed.length > 0) this.widen(now - period)
+    this.announceFresh(this.isScheduled || !this.deps.hasDistantOthers() ? 'all' : 'near')
     for (const entry of pool.queue) {
       const age = now - entry.arrivedAt
       if (age < period) break
@@ -67,20 +74,31 @@ export class PoolMonitor {
       repeated.push(entry)
       if (pool.isStale(entry)) void pool.recheck(entry)
     }
-    announce(repeated, true)
+    announce(repeated, 'idle')
     // Orderers refuse what would wait for half of the timeout. A leader that stayed just within the whole could so throttle all clients.
     if (isLate) this.lateMs += heartbeat
     this.isCensoring = longestWait >= censorshipTimeout || (isLate && this.lateMs >= censorshipTimeout / 2)
   }
 
-  private announceFresh(): void {
+  /** A neighbor that fetches an envelope shows that its client has not sent it to all. */
+  private widen(oldest: number): void {
+    const waiting = this.probed.filter(({ handle, announcedAt }) => handle !== undefined && announcedAt! > oldest)
+    this.probed = waiting.filter(({ sharedAt }) => sharedAt === undefined)
+    this.deps.announce(
+      waiting.filter(({ sharedAt }) => sharedAt !== undefined),
+      'all',
+    )
+  }
+
+  private announceFresh(audience: Audience): void {
     const waiting = this.fresh.filter(({ handle }) => handle !== undefined)
     const now = this.deps.clock.monotonic()
     for (const entry of waiting) entry.announcedAt = now
     this.fresh = []
     this.freshBytes = 0
     this.isScheduled = false
-    this.deps.announce(waiting, false)
+    if (audience === 'near') this.probed = [...this.probed, ...waiting]
+    this.deps.announce(waiting, audience)
   }
 
   /** Drops an envelope that has not advanced for too long, and returns whether it did. One whose bytes are still leaving may take any time. */

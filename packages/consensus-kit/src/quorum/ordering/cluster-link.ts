@@ -2,9 +2,16 @@ import { findConsenter } from '@heddle/api/internal/channel/consenters'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import type { PoolEntry } from '../envelopes/envelope-pool.ts'
+import type { Audience } from '../envelopes/pool-monitor.ts'
 import { decodeMessage, type EnvelopeMessage, encodeMessage, type HeightMessage, type QuorumMessage } from '../format/messages.ts'
 import { CONFIG_PARTS, ID_BYTES } from '../format/values.ts'
-import { MAX_HEIGHTS_AHEAD, MAX_IDS_PER_MESSAGE, MAX_PIECE_BYTES, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
+import {
+  MAX_HEIGHTS_AHEAD,
+  MAX_IDS_PER_MESSAGE,
+  MAX_PIECE_BYTES,
+  NEIGHBORS,
+  OVERHEAD_SIGNATURES_PER_CONSENTER,
+} from '../limits.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { BftMetrics } from './bft-metrics.ts'
 import { Inbox, type Received } from './inbox.ts'
@@ -27,6 +34,10 @@ export class ClusterLink {
   private readonly bulkBytes = new Map<string, number>()
   /** What was open when the early messages were last looked at. */
   private lastOpen = ''
+  private roster: { readonly sequence: number; readonly nodes: ReadonlyMap<number, string | undefined> } | undefined
+  /** The nodes that get the next heartbeats. */
+  private unbeaten: (string | undefined)[] = []
+  private beatsPerTick = 0
 
   constructor(deps: ClusterLinkDeps) {
     this.deps = deps
@@ -43,21 +54,16 @@ export class ClusterLink {
 
   /** Sends a message to one consenter, or to all others. */
   send(message: QuorumMessage, to?: number, sequence = this.deps.host.config.sequence): void {
-    const { host } = this.deps
-    const consenters = host.config.consenters.filter(({ id }) => (to ?? id) === id)
-    this.sendTo(
-      consenters.map((each) => host.nodeOf(each)),
-      message,
-      sequence,
-    )
+    this.sendTo(to === undefined ? this.nodes.values() : [this.nodes.get(to)], message, sequence)
   }
 
-  /** Tells the others which envelopes this consenter has. A repetition skips those whose links are still busy. */
-  announce(entries: readonly PoolEntry[], isRepeat: boolean): void {
+  /** Tells other consenters which envelopes this one has. */
+  announce(entries: readonly PoolEntry[], audience: Audience, leader: number | undefined): void {
     const { host } = this.deps
     if (entries.length === 0) return
-    const nodes = host.config.consenters.flatMap((each) => host.nodeOf(each) ?? [])
-    const receivers = nodes.filter((node) => !isRepeat || host.backlog(node) < MAX_PIECE_BYTES)
+    const chosen = audience === 'near' ? [...this.others.slice(0, NEIGHBORS), this.nodes.get(leader!)] : this.nodes.values()
+    const nodes = [...new Set(chosen)].filter((node) => node !== undefined)
+    const receivers = nodes.filter((node) => audience !== 'idle' || host.backlog(node) < MAX_PIECE_BYTES)
     for (const [isOwn, some] of Map.groupBy(entries, ({ waiters }) => waiters.length > 0))
       for (let at = 0; at < some.length; at += MAX_IDS_PER_MESSAGE)
         this.sendTo(receivers, { type: 'have', isOwn, ids: some.slice(at, at + MAX_IDS_PER_MESSAGE).map(({ id }) => id) })
@@ -66,15 +72,24 @@ export class ClusterLink {
   /** Returns how many bytes of bulk data were sent to a consenter in all, and how many of those are still on their way. */
   progress(to: number): { readonly sent: number; readonly backlog: number } {
     const { host } = this.deps
-    const node = host.nodeOf(host.config.consenters.find(({ id }) => id === to)!)
+    const node = this.nodes.get(to)
     return node === undefined ? { sent: 0, backlog: 0 } : { sent: this.bulkBytes.get(node) ?? 0, backlog: host.backlog(node) }
   }
 
-  /** @param toAllOrderers includes those that are not consenters, because this node's configuration may be outdated */
-  sendHeartbeat(toAllOrderers: boolean): void {
-    const { host } = this.deps
-    const consenters = host.config.consenters.map((each) => host.nodeOf(each))
-    this.sendTo(toAllOrderers ? new Set([...consenters, ...host.members]) : consenters, this.heartbeat())
+  /**
+   * Sends the heartbeats of one tick. In a large committee, the receivers take turns.
+   *
+   * @param ticks within which each receiver gets one
+   * @param toAllOrderers includes those that are not consenters, because this node's configuration may be outdated
+   */
+  sendHeartbeats(ticks: number, toAllOrderers: boolean): void {
+    if (this.unbeaten.length === 0) {
+      this.roster = undefined
+      const consenters = [...this.nodes.values()]
+      this.unbeaten = toAllOrderers ? [...new Set([...consenters, ...this.deps.host.members])] : consenters
+      this.beatsPerTick = Math.max(NEIGHBORS + 1, Math.ceil(this.unbeaten.length / ticks))
+    }
+    this.sendTo(this.unbeaten.splice(0, this.beatsPerTick), this.heartbeat())
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
@@ -90,6 +105,22 @@ export class ClusterLink {
     this.lastOpen = open
     for (const inbox of this.inboxes.values())
       for (const received of inbox.takeDue((message) => this.timingOf(message) === 'early')) this.count(this.offer(received))
+  }
+
+  /** The nodes of the consenters, by id. Finding one takes a search of all, so they are looked up only once for each turn of heartbeats. */
+  private get nodes(): ReadonlyMap<number, string | undefined> {
+    const { host } = this.deps
+    const { sequence, consenters } = host.config
+    if (this.roster?.sequence !== sequence)
+      this.roster = { sequence, nodes: new Map(consenters.map((each) => [each.id, host.nodeOf(each)])) }
+    return this.roster.nodes
+  }
+
+  /** The nodes of the other consenters, beginning after this one. */
+  private get others(): (string | undefined)[] {
+    const nodes = [...this.nodes.values()]
+    const at = nodes.indexOf(this.deps.host.node)
+    return [...nodes.slice(at + 1), ...nodes.slice(0, Math.max(at, 0))]
   }
 
   private timingOf(message: HeightMessage): 'late' | 'early' | undefined {

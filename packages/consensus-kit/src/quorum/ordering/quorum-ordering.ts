@@ -21,7 +21,7 @@ import { BftError } from '../errors.ts'
 import { proposerOf } from '../format/block-metadata.ts'
 import { encodeMessage } from '../format/messages.ts'
 import type { FormerRecord, VoteRecord } from '../format/records.ts'
-import { MAX_EXTENSION_TIMEOUTS } from '../limits.ts'
+import { MAX_EXTENSION_TIMEOUTS, RESENDS_PER_TIMEOUT } from '../limits.ts'
 import { type BftTimeouts, readTimeouts } from '../options.ts'
 import { openVotes, type Votes } from '../replica/open-votes.ts'
 import { Replica, type ReplicaDeps, type ReplicaEvents } from '../replica/replica.ts'
@@ -99,7 +99,7 @@ export class QuorumOrdering implements OrderingService {
       timeouts,
       signal: this.stopping.signal,
       send: (message, to) => this.link.send(message, to),
-      announce: (entries, isRepeat) => this.link.announce(entries, isRepeat),
+      announce: (entries, audience) => this.link.announce(entries, audience, this.leader),
       progress: (to) => this.link.progress(to),
       dropped: (reason) => metrics.dropped(reason),
       added: (entry) => this.proposer.arrived(entry),
@@ -332,9 +332,11 @@ export class QuorumOrdering implements OrderingService {
     if (this.state !== 'serving') return
     try {
       const replica = this.replica
-      this.link.sendHeartbeat(replica === undefined || this.notReadyReason !== undefined)
+      const { roundTimeout, heartbeat } = this.timeouts
+      const ticks = Math.ceil(roundTimeout / heartbeat / RESENDS_PER_TIMEOUT)
+      this.link.sendHeartbeats(ticks, replica === undefined || this.notReadyReason !== undefined)
       const { exchange } = this
-      this.fetcher.check(replica !== undefined, exchange.isReceiving ? MAX_EXTENSION_TIMEOUTS * this.timeouts.roundTimeout : 0)
+      this.fetcher.check(replica !== undefined, exchange.isReceiving ? MAX_EXTENSION_TIMEOUTS * roundTimeout : 0)
       exchange.tick()
       if (replica !== undefined) {
         this.watchIncumbent(replica)
