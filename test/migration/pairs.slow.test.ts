@@ -1,6 +1,8 @@
 // @module-tag extended
 
 import { expect, test } from 'vitest'
+import jolteon from '../../examples/byzantine-ordering/src/jolteon.ts'
+import simplex from '../../examples/byzantine-ordering/src/simplex.ts'
 import { isFull } from '../system/support/settings.ts'
 import { dataFolder, expectIntact, Load, SETUPS, type SetupName, typeOf } from './migration.fixture.ts'
 
@@ -46,3 +48,26 @@ test('returns to each plugin without a restart', async () => {
   await load.stop()
   await expectIntact(network, load.acknowledged)
 })
+
+test.each([simplex, jolteon])(
+  'a live ledger migrates from QBFT to the chained $name, restarts, and migrates back',
+  async (ordering) => {
+    const start = dataFolder()
+    const keys: string[] = []
+    for (const [source, target] of [
+      [SETUPS.bft.ordering, ordering],
+      [ordering, SETUPS.bft.ordering],
+    ] as const) {
+      const network = await start({ ordering: source, orderers: 4 })
+      const load = new Load(network)
+      await load.advance()
+      await network.channel('main').migrate({ ordering: target, orderers: 4 })
+      // These are enough blocks to end a span.
+      await load.advance(70)
+      await load.stop()
+      keys.push(...load.acknowledged)
+      await expectIntact(network, keys)
+      await network.stop()
+    }
+  },
+)

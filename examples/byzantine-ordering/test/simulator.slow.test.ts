@@ -6,16 +6,18 @@ import { type QuorumHost, quorumWire } from '@heddle/consensus-kit/quorum'
 import { type OrderingSubject, planOf, simulate, type Violation } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
 import tendermint from '../src/index.ts'
+import jolteon from '../src/jolteon.ts'
+import simplex from '../src/simplex.ts'
 import { STEPS, type State, type Step, Tendermint } from '../src/tendermint.ts'
 import { correctHotStuff, correctIbft, correctJolteon, overlay, pluginOf } from './planted-bugs.fixture.ts'
 
 const isFull = process.env.HEDDLE_TEST_FULL === '1'
 const TIMEOUT_MS = 1_800_000
 
-/** Returns the first violation in a range of seeds. Every seed has four nodes, and one of them plays the attack. */
+/** Returns the first violation in a range of seeds. Every seed has four nodes, and one of them plays the attack or the role. */
 async function firstViolation(subject: OrderingSubject, seeds: number, attack: string): Promise<Violation | undefined> {
   for (let seed = 0; seed < seeds; seed++) {
-    const focus = { nodes: 4, faults: ['faulty', attack] }
+    const focus = { nodes: 4, faults: ['twin', 'forgetful'].includes(attack) ? [attack] : ['faulty', attack] }
     const [violation] = (await simulate(subject, planOf(subject, seed, focus))).violations
     if (violation !== undefined) return violation
   }
@@ -30,6 +32,12 @@ describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff
     })
   },
 )
+
+describe.each([simplex, jolteon])('the chained $name', (plugin) => {
+  it.each(['invented votes', 'twin', 'forgetful', 'reconfigure'])('withstands "%s"', { timeout: TIMEOUT_MS }, async (fault) => {
+    expect(await firstViolation({ plugin }, isFull ? 20 : 1, fault)).toBeUndefined()
+  })
+})
 
 type Host = QuorumHost<Step, State>
 

@@ -198,7 +198,7 @@ it('reports a lost quorum, and then a peer without any orderer', { timeout: 240_
   expect((await heddle('status')).status).toBe(1)
 
   await nodes.get(ORDERERS[0]!)!.orderer(ORDERERS[0]!).kill()
-  await expectProblem('peer0.org1', 'no_orderer', /cannot reach any orderer/, /no orderer of channel main responds/)
+  await expectProblem('peer0.org1', 'no_orderer', /no orderer serves this peer/, /no orderer of channel main responds/)
 })
 
 it('reports an expired certificate', { timeout: 120_000 }, async () => {

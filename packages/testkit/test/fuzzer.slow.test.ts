@@ -276,3 +276,20 @@ it.each<[string, Parameters<typeof fuzzProtocol>]>([
 ])('refuses with "%s"', async (message, args) => {
   await expect(fuzzProtocol(...args)).rejects.toThrow(message)
 })
+
+describe('a protocol that needs 5f + 1 consenters', () => {
+  const create = () =>
+    orderingFromQuorum({
+      steps: ['vote'],
+      consentersPerFault: 5,
+      join: (host) => ({ leaderOf: () => host.consenters[0]!, start() {}, receive() {}, ...oneRound(host) }),
+    })
+  const plugin = { ...pluginOf([], oneRound), create }
+
+  it('is attacked by one of seven, and the stall names the votes that are missing', async () => {
+    const violation = await firstViolation(plugin, { consenters: 7, schedules: 100 })
+    expect(violation).toMatchObject({ schedule: { faulty: [1] }, message: expect.stringContaining('lacks the proposal of 1') })
+  })
+
+  it('cannot be fuzzed with four', () => expect(fuzzProtocol(plugin, { consenters: 4 })).rejects.toThrow('6 to 13 consenters'))
+})

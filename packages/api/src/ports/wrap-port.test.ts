@@ -39,3 +39,8 @@ it('has an optional member only if the inner port or the changes have it', () =>
   expect(wrapPort(inner, {}).close).toBeUndefined()
   expect('close' in wrapPort(inner, { close() {} })).toBe(true)
 })
+
+it('can be spread, as a plain object can', () => {
+  const inner = Object.freeze({ clock: 'inner', logger: 'inner' })
+  expect({ ...wrapPort<object>(inner, { logger: 'outer' }) }).toEqual({ clock: 'inner', logger: 'outer' })
+})

@@ -64,6 +64,8 @@ export class RandomAdversary {
   /** Whether the attack should end without a decision. After one, the others only have to follow it, which says little about progress. */
   private readonly seeksStall: boolean
   private readonly announcements: Habits['announcements']
+  /** Whether the votes for each proposal arrive one round late. Two branches of a chain then grow in turns. */
+  private readonly lags: boolean
   private readonly restarts: number
   private readonly pauses: number
   /** The keys of the votes that each correct consenter has been sent since it last started. */
@@ -87,6 +89,7 @@ export class RandomAdversary {
     this.hiddenSteps = ['decision', this.seeksStall || rng.chance(0.25) ? decidingStep : undefined]
     this.restarts = rng.pick([0, 0.2, 0.4])
     this.pauses = rng.pick([0, 0, 0, 0.1])
+    this.lags = cluster.isChained && rng.chance(0.15)
   }
 
   /**
@@ -128,6 +131,7 @@ export class RandomAdversary {
 
   private drawTemper(): Temper {
     const { rng } = this
+    if (this.lags && rng.chance(0.85)) return { ...CALM, leak: 1 }
     // In a late round, everything arrives just after a timeout, and so does what the outsiders know.
     if (rng.chance(this.exile > 0 ? 0.15 : 0.05)) {
       this.outsiders = []
@@ -187,7 +191,7 @@ export class RandomAdversary {
   /** Moves the partition and restarts consenters. That matters most when a round begins, and between its votes and its timeouts. */
   private upset(): void {
     const { rng } = this
-    if (this.exile-- <= 0 && rng.chance(0.5)) {
+    if (!this.lags && this.exile-- <= 0 && rng.chance(0.5)) {
       if (rng.chance(0.3)) this.regroup()
       this.outsiders = rng.chance(0.7) ? rng.pick(this.groups) : []
     }
@@ -269,7 +273,13 @@ export class RandomAdversary {
   /** Decides who hears a slot that has new votes. */
   private spread(slot: Slot, isLeak: boolean): void {
     const { rng } = this
-    if (this.forger.isRival(slot) && rng.chance(0.9)) {
+    if (this.lags && isLeak) {
+      const late = [...this.secrets]
+      this.secrets.clear()
+      this.secrets.add(slot)
+      this.outsiders = []
+      for (const each of late) for (const group of this.groups) this.tell(each, group, 0)
+    } else if (this.forger.isRival(slot) && rng.chance(0.9)) {
       this.temper = CALM
       this.outsiders = []
     } else if (isLeak) this.leak(slot, rng.pick([[], ...this.groups]))

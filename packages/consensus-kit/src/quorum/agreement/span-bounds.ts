@@ -2,7 +2,7 @@
 // from the chain alone, so that a consenter which has only fetched blocks knows them too.
 
 import type { Tip } from '@heddle/api/ordering-service'
-import { CHAINED_SPAN_BLOCKS } from '../limits.ts'
+import { CHAINED_SPAN_BLOCKS, MAX_VOTE_LEAD } from '../limits.ts'
 
 /** Returns the first height of the span that continues a chain. A config block ends its span. */
 export function firstOfSpan({ number, lastConfig }: Pick<Tip, 'number' | 'lastConfig'>, isChained: boolean): number {
@@ -17,4 +17,14 @@ export function lastOfSpan(first: number, isChained: boolean): number {
 /** Returns where the first span begins that begins at a height or later, unless a config block comes first. */
 export function firstVotedHeight(height: number, isChained: boolean): number {
   return lastOfSpan(height - 1, isChained) + 1
+}
+
+/** Returns the lowest height at which a span may begin for a consenter that has lost its votes, and has since fetched the chain up to `tip`. */
+export function floorAfterLoss(tip: number): number {
+  return tip + 1 + MAX_VOTE_LEAD
+}
+
+/** Returns whether a consenter that knows its votes only from the height `floor` on may vote in the span that continues a chain. */
+export function mayVote(floor: number, tip: Pick<Tip, 'number' | 'lastConfig'>, isChained: boolean): boolean {
+  return floor <= firstOfSpan(tip, isChained)
 }

@@ -25,8 +25,12 @@ const votes = fc.record({
 })
 const proposals = fc.tuple(votes, value, ids).map(([vote, value, ids]) => ({ ...vote, step: 'proposal', value, ids }))
 const signedMessages: fc.Arbitrary<VoteMessage> = fc.oneof(votes, proposals)
+const link = fc.record({ parent: optional(value), round: number, proposer: number, block: optional(value), number })
+const links = fc.array(link, { maxLength: 2 })
 const messages = fc.oneof(
   signedMessages,
+  fc.tuple(proposals, links).map(([proposal, links]) => ({ ...proposal, links })),
+  fc.record({ type: fc.constant('batch'), height: number, value, ids, links }),
   ...Object.entries({
     seal: { height: number, value, nonce: bytes, signature: bytes },
     heartbeat: { height: number },

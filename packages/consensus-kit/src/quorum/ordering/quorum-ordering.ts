@@ -12,7 +12,7 @@ import {
 } from '@heddle/api/ordering-service'
 import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/api/utilities'
 import type { BatchingOptions } from '../../batching/batch-pacer.ts'
-import { firstOfSpan, firstVotedHeight } from '../agreement/span-bounds.ts'
+import { firstOfSpan, firstVotedHeight, mayVote } from '../agreement/span-bounds.ts'
 import type { Equivocation, ProtocolSetup } from '../agreement/types.ts'
 import { EnvelopeExchange } from '../envelopes/envelope-exchange.ts'
 import type { EnvelopePool } from '../envelopes/envelope-pool.ts'
@@ -250,7 +250,7 @@ export class QuorumOrdering implements OrderingService {
     if (config !== this.config) this.timeouts = readTimeouts(config.consensusMetadata)
     this.config = config
     const self = this.ownId
-    if (self === undefined || this.log!.firstHeight > first) {
+    if (self === undefined || !mayVote(this.log!.firstHeight, tip, this.plugin.isChained)) {
       if (wasVoting) this.logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
       this.pool.abandonAll('this orderer is no longer a consenter of the channel')
       this.metrics.isLeader.set(0)

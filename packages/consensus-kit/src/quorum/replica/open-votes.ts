@@ -3,10 +3,10 @@ import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import { claimEpochFolder } from '../../epoch-folder.ts'
 import { setAside } from '../../set-aside.ts'
-import { firstOfSpan, firstVotedHeight } from '../agreement/span-bounds.ts'
+import { firstOfSpan, firstVotedHeight, floorAfterLoss, mayVote } from '../agreement/span-bounds.ts'
 import { BftError } from '../errors.ts'
 import type { VoteRecord } from '../format/records.ts'
-import { MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
+import { VOTE_SEGMENT_BYTES } from '../limits.ts'
 import { VoteLog, type VoteLogOptions } from './vote-log.ts'
 
 export interface OpenVotesDeps extends Pick<VoteLogOptions, 'readFormer'> {
@@ -68,19 +68,19 @@ function mayHaveVoted({ recovery, tip, config, identity, genesisNumber, genesisC
 
 async function makeUp({ log, records }: Votes, { host, logger, isChained }: OpenVotesDeps): Promise<Votes> {
   const { recovery, tip } = host
-  const next = firstOfSpan(tip, isChained)
+  const lacksBlocks = !mayVote(log.firstHeight, tip, isChained)
   // A quorum has voted on the last block, so if consenters were only moved, enough of them keep their votes.
   const hasAllVotes = !recovery.isRestored || (recovery.isCopy && log.reaches(tip.number))
-  const startsOver = recovery.isPending && (!hasAllVotes || log.firstHeight > next)
+  const startsOver = recovery.isPending && (!hasAllVotes || lacksBlocks)
   if (startsOver) {
     // With more than f consenters restored, none of them would ever vote. The operator has accepted the longest chain instead.
-    const height = recovery.lost === undefined ? tip.number + 1 + MAX_VOTE_LEAD : 0
+    const height = recovery.lost === undefined ? floorAfterLoss(tip.number) : 0
     await log.startAt(height)
     logger.info({ height: firstVotedHeight(height, isChained) }, 'this consenter has caught up, and votes from the given height')
   } else if (log.isMissing) {
     // From now on, a missing log is a lost one.
     await log.startAt(0)
-  } else if (log.firstHeight > next)
+  } else if (lacksBlocks)
     logger.warn(
       { height: log.firstHeight },
       'this consenter may have voted on blocks that its chain lacks; it does not vote before it has them',

@@ -101,7 +101,10 @@ export function assessChannel(observed: ChannelObservation, now: number, caller?
     channel,
     observer,
     height,
-    canCommit: chaincodes.length === 0 ? canSubmit : chaincodes.some(({ canCommit }) => canCommit),
+    canCommit:
+      chaincodes.length === 0
+        ? canSubmit
+        : chaincodes.flatMap((each) => [each, ...each.collections]).some(({ canCommit }) => canCommit),
     chaincodes,
     caveats: [
       // Those who monitor a channel often may only read it, so this does not change the verdict.

@@ -239,7 +239,7 @@ export interface ChannelStatus {
   readonly height: number
   /**
    * Whether a transaction that a client submits through the observer would commit: it can be ordered, the observer can commit its block,
-   * and one of `chaincodes`, if there are any, can be endorsed.
+   * and one of `chaincodes`, if there are any, can be endorsed, at least for writes to one of its collections.
    */
   readonly canCommit: boolean
   /** The answer for each chaincode that is defined on the channel. Only a peer's view has them. */

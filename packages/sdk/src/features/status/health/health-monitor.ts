@@ -36,7 +36,7 @@ export interface HealthMonitorDeps extends Pick<Environment, 'clock' | 'logger' 
  */
 const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly message: string }>> = {
   cannot_order: { afterMs: 10_000, message: 'orderer cannot order transactions; the channel may have lost its quorum' },
-  no_orderer: { afterMs: 0, message: 'peer cannot reach any orderer; it cannot submit transactions and its ledger may be stale' },
+  no_orderer: { afterMs: 0, message: 'no orderer serves this peer; it cannot submit transactions and its ledger may be stale' },
   diverged: { afterMs: 0, message: 'node has another chain or commit hash than the other nodes' },
   stalled: { afterMs: 0, message: 'node lacks blocks and does not get them' },
   not_consenter: { afterMs: 10_000, message: 'orderer is a consenter in the channel config, but takes no part in consensus' },
