@@ -1,5 +1,6 @@
 // Runs the default comparison, and writes its tables and plots into the guide to choosing consensus.
 // With the argument `links`, it prints and writes only the table of limited links.
+// With `committees`, it writes only the table of Byzantine protocols in large committees.
 // With a report of `bench model --json` as its argument, it writes only the table of the model's errors.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,14 +11,24 @@ import { root } from '../test/source-tree.ts'
 import { linkTable } from './link-figures.ts'
 
 const page = readFileSync(join(root, GUIDE), 'utf8')
-const [argument] = process.argv.slice(2)
-const sections = argument === 'links' ? await links() : argument ? validation(argument) : await comparison()
+const [argument = ''] = process.argv.slice(2)
+const parts: Record<string, () => Promise<Record<string, string>>> = { '': comparison, links, committees }
+const sections = (await parts[argument]?.()) ?? validation(argument)
 writeFileSync(join(root, GUIDE), withSections(page, sections))
 
 async function links(): Promise<Record<string, string>> {
   const table = await linkTable((cells) => process.stderr.write(`${cells.join('  ')}\n`))
   process.stdout.write(`${table}\n`)
   return { links: table }
+}
+
+async function committees(): Promise<Record<string, string>> {
+  const examples = ['simplex', 'jolteon'].map((label) => ({
+    label,
+    use: join(root, `examples/byzantine-ordering/dist/${label}.js`),
+  }))
+  const results = await compare({ plugins: ['bft', ...examples], scenarios: ['three-continents'], nodes: [4, 31, 100], seeds: 1 })
+  return { committees: sectionsOf(results).growth! }
 }
 
 function validation(file: string): Record<string, string> {

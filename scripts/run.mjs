@@ -144,7 +144,7 @@ const tasks = {
   },
   'docs:comparison': {
     about:
-      'write the results in docs/guides/choose-consensus.md; with `links`, its table of limited links; with a report of `bench model`, its errors',
+      'write the results in docs/guides/choose-consensus.md; with `links` or `committees`, only that table; with a report of `bench model`, its errors',
     steps: () => [['scripts/comparison-docs.ts', args]],
   },
   'docs:reference': {

@@ -19,7 +19,6 @@ const HALTING: Readonly<Record<string, string>> = {
   'Tendermint counts prevotes without comparing their values': 'leader-proposes',
 }
 const DEEP = 'Jolteon votes after its timeout'
-const DEEP_CHAINED = 'Jolteon decides across a gap in the rounds'
 
 describe.each(Object.entries(plantedBugs))('if %s', (bug, plugin) => {
   it.for(isFull && bug !== DEEP ? [4, 7] : [4])(
@@ -39,8 +38,7 @@ describe.each(Object.entries(plantedBugs))('if %s', (bug, plugin) => {
 it.for(Object.entries(chainedBugs))(
   'if chained %s, the fuzzer finds that, and replays it',
   OPTIONS,
-  async ([bug, change], { annotate, skip }) => {
-    skip(bug === DEEP_CHAINED && !isFull, 'it takes thousands of schedules, so it needs --full')
+  async ([bug, change], { annotate }) => {
     const plugin = await pluginWith(change)
     const isStall = bug.includes('does not pass on')
     const { violations, schedules, seconds } = await fuzzProtocol(plugin, { schedules: isStall ? 200 : 200_000 })

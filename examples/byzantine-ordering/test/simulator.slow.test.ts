@@ -34,9 +34,13 @@ describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff
 )
 
 describe.each([simplex, jolteon])('the chained $name', (plugin) => {
-  it.each(['invented votes', 'twin', 'forgetful', 'reconfigure'])('withstands "%s"', { timeout: TIMEOUT_MS }, async (fault) => {
-    expect(await firstViolation({ plugin }, isFull ? 20 : 1, fault)).toBeUndefined()
-  })
+  it.each(['two proposals in a round', 'invented votes', 'twin', 'forgetful', 'reconfigure'])(
+    'withstands "%s"',
+    { timeout: TIMEOUT_MS },
+    async (fault) => {
+      expect(await firstViolation({ plugin }, isFull ? 20 : 1, fault)).toBeUndefined()
+    },
+  )
 })
 
 type Host = QuorumHost<Step, State>

@@ -28,6 +28,7 @@ class Node {
   readonly clock = manualClock()
   readonly requests: (PieceRequest & { readonly to: number })[] = []
   readonly served: EnvelopePiece[] = []
+  readonly announced: string[] = []
   readonly config = {
     sequence: 0,
     quorum: 3,
@@ -69,7 +70,8 @@ class Node {
           Object.assign(link, { sent: link.sent + bytes.length, backlog: link.backlog + bytes.length })
       },
       progress: () => link,
-      announce() {},
+      announce: (entries, audience) =>
+        void this.announced.push(...entries.map(({ envelope }) => `${envelope.txId} to ${audience}`)),
       dropped() {},
       added() {},
       ripened() {},
@@ -437,4 +439,17 @@ describe('the intake', () => {
     node.clock.advance(MAX_CONFIG_REST_MS)
     expect(await second).toBeUndefined()
   })
+})
+
+it('in a large committee, an envelope is announced to all only if a neighbor lacks it, or if it is overdue', async () => {
+  const node = new Node()
+  node.config.consenters.push(5, 6, 7, 8)
+  for (const envelope of [a, b]) void node.submit(envelope)
+  await node.pass(heartbeat)
+  expect(node.announced.splice(0)).toEqual(['a to near', 'b to near'])
+  node.ask(5, b)
+  await node.pass(2 * heartbeat)
+  expect(node.announced.splice(0)).toEqual(['b to all'])
+  await node.pass(roundTimeout / 4)
+  expect(node.announced).toContain('a to idle')
 })

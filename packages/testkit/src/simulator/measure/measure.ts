@@ -12,6 +12,8 @@ import { SteadyClients } from './steady-clients.ts'
 /** How long a cluster gets for its next commit, before the load starts and after it has ended. */
 const SETTLE_TIMEOUT_MS = 30_000
 const STEP_MS = 50
+/** Each node begins with one transaction. In a large committee, that many at once would cost more than the measurement. */
+const WARM_UP_TRANSACTIONS = 10
 const BYTES_PER_MS_OF_MBIT = 125
 /** The share of the duration after which the faults strike. */
 const FAULT_SHARE = 0.2
@@ -75,7 +77,7 @@ export async function measure(
   let [start, before] = [0, workOf(world)]
   await guarded(world, async () => {
     for (const node of world.nodes) node.start()
-    for (const node of world.nodes) clients.send(node)
+    for (const node of world.nodes.slice(0, WARM_UP_TRANSACTIONS)) clients.send(node)
     if (!(await drain(0, 'before the load'))) return
     ;[start, before, leaderChanges] = [scheduler.now, workOf(world), 0]
     clients.refusals = clients.unknownOutcomes = 0

@@ -13,6 +13,14 @@ function ownValue(attack: Attack, batch: readonly Uint8Array[]): Value {
   return quorumWire.toValue({ digest, proposer: idOf(attack, attack.node.name) ?? 0, isConfig: false })
 }
 
+/** Returns a proposal of another block in the same place. */
+function withBlock(proposal: VoteMessage, block: Value): VoteMessage {
+  const [old] = proposal.links ?? []
+  if (old === undefined) return { ...proposal, value: block }
+  const link = { ...old, block, number: old.number + Number(old.block === undefined) }
+  return { ...proposal, value: quorumWire.valueOfLink(link), links: [link] }
+}
+
 /** Proposes another batch to half of the nodes, and in each step votes for what its receiver was offered. */
 function equivocating(attack: Attack): Tampering {
   const { world, rng } = attack
@@ -30,7 +38,7 @@ function equivocating(attack: Attack): Tampering {
       if (vote?.step === 'proposal' && !rivals.has(key)) {
         const others = rng.shuffle(othersOf(attack))
         const batch = world.clients.rivalOf(vote.ids.flatMap((id) => recordOf(world, id)?.bytes ?? []))
-        const proposal = batch && { ...vote, ids: supplier.name(batch), value: ownValue(attack, batch) }
+        const proposal = batch && { ...withBlock(vote, ownValue(attack, batch)), ids: supplier.name(batch) }
         rivals.set(key, proposal && { deceived: others.slice(0, Math.floor(others.length / 2)), proposal })
       }
       const rival = rivals.get(key)
