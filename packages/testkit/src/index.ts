@@ -9,6 +9,7 @@ export {
 } from './chaincode-runtime-conformance/suite.ts'
 export { type ConformanceOptions, conformance } from './conformance/conformance.ts'
 export type { Backend, PluginOptions } from './conformance/fixture.ts'
+export { listRules } from './conformance/list-rules.ts'
 export {
   type SignaturePoolSubject,
   type SignaturePoolSuite,

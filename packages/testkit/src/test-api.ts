@@ -25,10 +25,9 @@ export interface Skip {
   readonly reason: string
 }
 
-const MISSING = {
+/** The features that a port leaves optional, each with the reason for skipping its rules. */
+const OPTIONAL = {
   snapshot: 'the store does not declare snapshots',
-  durable: 'the data does not survive a restart',
-  restart: 'the blocks do not survive a restart of their node',
   log: 'the plugin is not built on orderingFromLog',
   quorum: 'the plugin does not give steps and join to orderingFromQuorum',
   richQuery: 'the store does not declare rich queries',
@@ -41,8 +40,14 @@ const MISSING = {
   issued: 'the service has no issued',
   build: 'the runtime has no build',
   adopt: 'the transport has no adopt',
-  javascript: 'the specimen is not in JavaScript',
   forget: 'the consenter has no forget',
+} as const
+
+const MISSING = {
+  ...OPTIONAL,
+  durable: 'the data does not survive a restart',
+  restart: 'the blocks do not survive a restart of their node',
+  javascript: 'the specimen is not in JavaScript',
   externalKeys: 'the provider has no external keys',
   contents: 'no contents hook was given',
   embedded: 'the store is in a server',
@@ -63,8 +68,8 @@ export interface SuiteOptions {
   /** Features that the subject is known to lack. Their rules are skipped before they run, which every test runner can report. */
   readonly without?: readonly Feature[]
   /**
-   * Fails every rule that cannot be tested, unless `skips`, `without` or a capability that the plugin declares rules it out.
-   * Default: false, which skips it.
+   * Fails every rule that applies to the plugin but cannot be tested, unless `skips` or `without` rules it out. A rule for an undeclared
+   * capability or an omitted optional method does not apply, and is still skipped. Default: false, which skips both.
    */
   readonly strict?: boolean
   /**
@@ -86,7 +91,7 @@ export interface Suite<S> {
   readonly rules: Rules<S>
   create(): Promise<S> | S
   dispose(subject: S): Promise<void> | void
-  /** Returns which features a subject has. A feature that is omitted counts as missing. */
+  /** Returns which features a subject has. `false` means that the subject declares that it lacks one, and any other falsy value that it is missing. */
   features?(subject: S): Partial<Record<Feature, unknown>>
 }
 
@@ -106,9 +111,12 @@ export function needs<S>(features: Feature | readonly Feature[], body: (subject:
 /** Thrown by a rule, or while its subject is created, if the rule cannot be tested. The message is the reason. */
 export class NotTested extends Error {
   static without(feature: Feature): NotTested {
-    return new NotTested(MISSING[feature])
+    return new (Object.hasOwn(OPTIONAL, feature) ? NotApplicable : NotTested)(MISSING[feature])
   }
 }
+
+/** Thrown by a rule about something that the port leaves optional and the subject lacks. No option turns it into a failure. */
+export class NotApplicable extends NotTested {}
 
 const untested = new AsyncLocalStorage<string[]>()
 
@@ -144,10 +152,11 @@ export function registerSuite<S>(api: TestApi, suite: Suite<S>, options: SuiteOp
           await withWaits((awaited) => runRule(suite, rule, timeoutMs, awaited))
         } catch (cause) {
           if (!(cause instanceof NotTested)) throw new Error(`broken rule (${name}): ${title}\n${explain(cause)}`, { cause })
-          // A runner that cannot skip a running test, such as Jest, would count it as passed.
-          if (strict || context?.skip === undefined)
+          // A runner that cannot skip a running test, such as Jest, counts it as passed. That hides a risk only if the rule applies.
+          if (!(cause instanceof NotApplicable) && (strict || context?.skip === undefined))
             throw new Error(`not tested (${name}): ${title}\n${cause.message}; to accept that, use \`without\` or \`skips\``)
-          context.skip(`not tested: ${cause.message}`)
+          if (context?.skip === undefined) console.warn(`not tested: ${title}: ${cause.message}`)
+          else context.skip(`not tested: ${cause.message}`)
         }
       }
       it(title, body, MAX_TIMER_MS)
@@ -173,8 +182,13 @@ async function runRule<S>(suite: Suite<S>, rule: Rule<S>, timeoutMs: number, awa
   const subject = await step(timeoutMs, () => suite.create(), 'the plugin to start')
   const dispose = () => suite.dispose(subject)
   const test = async (): Promise<void> => {
-    const missing = rule.needs?.find((feature) => !suite.features?.(subject)[feature])
-    if (missing !== undefined) throw NotTested.without(missing)
+    const lacking = (rule.needs ?? []).flatMap((feature) => {
+      const value = suite.features?.(subject)[feature]
+      if (value) return []
+      return value === false ? new NotApplicable(MISSING[feature]) : NotTested.without(feature)
+    })
+    // A hook that was not given is no gap if the rule does not apply anyway.
+    if (lacking.length > 0) throw lacking.find((each) => each instanceof NotApplicable) ?? lacking[0]
     const reasons: string[] = []
     await untested.run(reasons, rule, subject instanceof Object ? watched(subject) : subject)
     if (reasons.length > 0) throw new NotTested(reasons[0])

@@ -45,6 +45,6 @@ export function testFaults(kind: string, faults: readonly Fault[], options: Conf
 export function testCorrect(plugin: Plugin<PluginKind, never>, rules: RegExp, options: ConformanceOptions): void {
   describe(`the correct ${plugin.name}`, () => {
     for (const [title, body] of collect(plugin, { ...options, strict: true }).tests)
-      if (rules.test(title)) it(title, () => body())
+      if (rules.test(title)) it(title, () => body({ skip: (note) => expect.unreachable(note) }))
   })
 }

@@ -17,6 +17,8 @@ export {
   STATE_PAGE_BYTES,
   type StateDB,
   type StateDBProvider,
+  type StateDBProviderWithoutSnapshots,
+  type StateDBWithoutSnapshots,
   type StateIterator,
   type StateQueryIterator,
   type StateReader,

@@ -9,7 +9,7 @@ import type { Environment } from './environment.ts'
 import type { IdentityProvider } from './identity.ts'
 import type { Awaitable } from './lifecycle.ts'
 import type { Service } from './service.ts'
-import type { StateDBProvider } from './state-db.ts'
+import type { StateDBProvider, StateDBProviderWithoutSnapshots } from './state-db.ts'
 import type { TransportProvider } from './transport-provider.ts'
 
 /** The version of the plugin API. A plugin with a different version is rejected before it runs. */
@@ -200,7 +200,15 @@ export function pluginBrand(plugin: unknown): number | undefined {
  * versions match, and is otherwise rejected with an error that names it.
  */
 export function definePlugin<K extends PluginKind, O = Record<string, never>>(
-  plugin: Omit<Plugin<K, O>, 'api'> & { readonly api?: number },
+  plugin: Omit<Plugin<K, O>, 'api' | 'create'> & {
+    readonly api?: number
+    /** As `Plugin.create`. A state database that declares `snapshot: false` may omit that method. */
+    create(
+      context: PluginContext,
+      options: O,
+      wrapped?: PluginKinds[K]['product'],
+    ): Awaitable<PluginKinds[K]['product'] | (K extends 'stateDb' ? StateDBProviderWithoutSnapshots : never)>
+  },
 ): PluginFactory<K, O> {
   const factory = (options = {}): unknown => ({ use: factory, options })
   const members = { api: PLUGIN_API, ...plugin, name: plugin.name, [PLUGIN_BRAND]: PLUGIN_API }

@@ -130,7 +130,7 @@ export type ErasedValues = ReadonlyMap<Namespace, readonly { readonly key: strin
 /** The world state of one channel: versioned key-value pairs in namespaces, updated with one atomic batch per block. */
 export interface StateDB extends StateReader {
   readonly capabilities: {
-    /** Whether `snapshot()` returns an isolated view. If it does not, the peer keeps overwritten values for its readers. */
+    /** Whether the store has `snapshot()`. If it has not, the peer keeps overwritten values for its readers. */
     readonly snapshot: boolean
     readonly richQuery: boolean
     /** Whether the state survives a restart of the process. */
@@ -145,6 +145,10 @@ export interface StateDB extends StateReader {
   close(): Promise<void>
   /** Returns the save point of the last committed batch, or undefined if the store is new. */
   savePoint(): Awaitable<Height | undefined>
+  /**
+   * Returns a view of the last commit. The peer takes one for each endorsement or query, so thousands can be open at once. Call it only if
+   * `capabilities.snapshot` is set, because any other store may be a {@link StateDBWithoutSnapshots}.
+   */
   snapshot(): Awaitable<StateSnapshot>
   /**
    * Atomically applies the writes and records the save point. Batches arrive in ascending order of height. They need
@@ -170,6 +174,12 @@ export interface StateDB extends StateReader {
   entries(): AsyncIterable<StateWrite & { value: Uint8Array }>
 }
 
+/**
+ * What a store implements if it declares `snapshot: false`. It is a type of its own so that a wrapper of another store can forward
+ * `snapshot` without a check: the host calls the wrapper's method only if the store has one.
+ */
+export type StateDBWithoutSnapshots = Omit<StateDB, 'snapshot'>
+
 /** Opens the state databases of a peer, one per channel. */
 export interface StateDBProvider {
   open(channel: string): Promise<StateDB>
@@ -184,6 +194,12 @@ export interface StateDBProvider {
    */
   promoteStaging?(channel: string): Promise<void>
   close(): Promise<void>
+}
+
+/** What the `create` of a plugin may return if the plugin declares `snapshot: false`. */
+export interface StateDBProviderWithoutSnapshots extends Omit<StateDBProvider, 'open' | 'openStaging'> {
+  open(channel: string): Promise<StateDBWithoutSnapshots>
+  openStaging?(channel: string): Promise<StateDBWithoutSnapshots>
 }
 
 /** An index for the rich queries of a chaincode. */

@@ -28,6 +28,11 @@ const create = (plugins: object): Promise<Network> =>
   createNetwork({ organizations: ['Org1'], chaincodes: { notes: { chaincode: notes } }, ...plugins })
 
 describe('a runtime bug in a plugin is reported with plugin, node and function', () => {
+  it('for a state database that declares snapshots and has none', async () => {
+    const db = Object.assign(new MemoryStateDB(), { snapshot: undefined as never })
+    await expect(create({ stateDb: stateOf(db) })).rejects.toThrow("its StateDB has no function 'snapshot'")
+  })
+
   it('for a state database, on read and on close', async () => {
     const db = new MemoryStateDB()
     const network = await create({ stateDb: stateOf(db) })

@@ -54,6 +54,7 @@ async function assertStartsAt(subject: BlockStoreSubject, start: ChainStart, blo
     assert.deepEqual(await collect(store.read(5)), [5, 6, 7])
     await assert.rejects(collect(store.read(4)), hasCode('LEDGER_BLOCK_PRUNED'))
     assert.deepEqual([...(await store.knownTransactions(['tx-0-0', 'tx-9-0', 'tx-7-0']))].sort(), ['tx-0-0', 'tx-7-0'])
+    if (store.transactionIds === undefined) return
     const idsBelow = async (height: number) => {
       const ids: string[] = []
       for await (const batch of store.transactionIds!(height)) ids.push(...batch)

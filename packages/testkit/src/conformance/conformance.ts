@@ -1,6 +1,7 @@
 import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import type { Service } from '@heddle/api/service'
 import type { Plugin, PluginKind } from '@heddle/api/utilities'
+import { withinLimits } from '../ordering-conformance/suite.ts'
 import { type Feature, registerSuite, reportNotTested, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { type Backend, Fixture, type PluginOptions, subjectOn, type Target } from './fixture.ts'
 import { networkRules } from './network-rules.ts'
@@ -22,7 +23,7 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
   readonly module?: string | URL
   /** For a transport, a message size in bytes that exceeds its limit. Without it, the limit is not tested. */
   readonly tooLarge?: number
-  /** For a chaincode runtime of another language, the specimen chaincode in that language. The port's reference lists its functions. */
+  /** For a chaincode runtime of another language, the specimen chaincode in that language. docs/plugins/chaincode-runtime.md lists its functions. */
   readonly specimen?: ChaincodeSource
   /** For a service, returns or resolves with what it has stored on a peer, as plain data that depends only on the blocks. */
   readonly contents?: (service: Service, peer: string) => unknown
@@ -72,8 +73,8 @@ function is<K extends PluginKind>(plugin: Plugin<PluginKind, never>, kind: K): p
   return plugin.provides === kind
 }
 
-function defaultNodes({ capabilities: { faultModel, nodes } }: Plugin<'ordering', never>): number {
-  return Math.min(Math.max(faultModel === 'byzantine' ? 4 : 3, nodes.min), nodes.max ?? Number.POSITIVE_INFINITY)
+function defaultNodes({ capabilities }: Plugin<'ordering', never>): number {
+  return withinLimits(capabilities.faultModel === 'byzantine' ? 4 : 3, capabilities)
 }
 
 /** Returns the features that are known to be missing before any test runs. */

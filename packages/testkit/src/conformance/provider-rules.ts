@@ -10,7 +10,7 @@ import { explained } from '../faults/points.ts'
 import { assertRecovered } from '../faults/store-rules.ts'
 import { intercepted } from '../intercepted.ts'
 import { RandomData } from '../random-data.ts'
-import { NotTested, needs, type Rules } from '../test-api.ts'
+import { NotApplicable, NotTested, needs, type Rules } from '../test-api.ts'
 import { progress } from '../wait.ts'
 import type { Fixture } from './fixture.ts'
 import { openStores, PEERS, type Store, type StoreKind, workloadOf } from './stores.ts'
@@ -187,6 +187,8 @@ export const blockProviderRules = (plugin: Plugin<'blockStore', never>): Rules<F
 
   'reindex and openDamaged lose no block': needs<Fixture>('durable', async (fixture) => {
     const { provider, advance } = await providerOf(fixture, plugin)
+    if (provider.reindex === undefined && provider.openDamaged === undefined)
+      throw new NotApplicable('the provider has neither reindex nor openDamaged')
     for (const channel of CHANNELS) {
       const height = await advance(provider.open(channel), 0, 3, 'a new store must be empty')
       await provider.reindex?.(channel)

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import type { Service, ServiceEvent } from '@heddle/api/service'
 import type { Plugin } from '@heddle/api/utilities'
-import { NotTested, needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { NotApplicable, needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import type { Fixture, Target } from './fixture.ts'
 import { CHANNEL, TestNetwork } from './test-network.ts'
+
+const NO_ON_COMMIT = 'the service has no onCommit'
 
 /** Runs a network in which `change` has modified each service, and rejects as soon as `change` reports an error. */
 async function observe(
@@ -39,7 +41,8 @@ interface Run {
 /** Runs a network, and records the runs of the service on one peer. */
 async function record(fixture: Fixture, { plugin, contents }: Target<'service'>): Promise<[TestNetwork, Run[]]> {
   const runs: Run[] = []
-  const test = await observe(fixture, plugin, (service, _fail, peer) => {
+  const test = await observe(fixture, plugin, (service, fail, peer) => {
+    if (service.onCommit === undefined) fail(new NotApplicable(NO_ON_COMMIT))
     const run: Run = { service, steps: [], read: async () => structuredClone(await contents!(service, peer)) }
     if (peer === 'peer0.org1') runs.push(run)
     return {
@@ -111,7 +114,7 @@ const rules = (plugin: Plugin<'service', never>): Rules<Fixture> => ({
 
   'handles config blocks, deletions and invalid transactions, also when each block is delivered twice': async (fixture) => {
     await observe(fixture, plugin, (service, fail) => {
-      if (service.onCommit === undefined) fail(new NotTested('the service has no onCommit'))
+      if (service.onCommit === undefined) fail(new NotApplicable(NO_ON_COMMIT))
       return {
         async onCommit(event, signal) {
           try {
@@ -126,7 +129,10 @@ const rules = (plugin: Plugin<'service', never>): Rules<Fixture> => ({
   },
 
   'returns its status as plain data': async (fixture) => {
-    const { network } = await observe(fixture, plugin, () => ({}))
+    const { network } = await observe(fixture, plugin, (service, fail) => {
+      if (service.status === undefined) fail(new NotApplicable('the service has no status'))
+      return {}
+    })
     for (const { details } of network.peers[0]!.status().services) assert.deepEqual(structuredClone(details), { ...details })
   },
 })

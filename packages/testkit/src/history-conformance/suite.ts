@@ -4,7 +4,7 @@ import type { Height } from '@heddle/api/state-db'
 import type { HistoryStore } from '@heddle/core'
 import { assertNeverAbsent, type ReadErrorHook } from '../faults/io-errors.ts'
 import { RandomData } from '../random-data.ts'
-import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { NotApplicable, needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { progress } from '../wait.ts'
 
 /** An empty history store under test. The suite closes it. */
@@ -98,6 +98,7 @@ const rules: Rules<HistorySubject> = {
   ),
 
   'prune and verify keep the writes of later blocks': async ({ store }) => {
+    if (store.prune === undefined && store.verify === undefined) throw new NotApplicable('the store has neither prune nor verify')
     const heights = [4, 3, 2, 1].map((blockNumber) => ({ blockNumber, txNumber: 0 }))
     for (const { blockNumber } of heights.toReversed())
       await store.commit(blockNumber, [{ namespace: 'cc', key: 'k', txNumber: 0 }])

@@ -6,7 +6,7 @@ import { duringOutage, retrying } from '../backend.ts'
 import { N } from '../crypto-conformance/curve.ts'
 import { graceOf } from '../faults/grace.ts'
 import { RandomData } from '../random-data.ts'
-import { NotTested, needs, type Rules } from '../test-api.ts'
+import { NotApplicable, NotTested, needs, type Rules } from '../test-api.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
 
 /** The DER of a SubjectPublicKeyInfo up to its point (RFC 5480). */
@@ -25,7 +25,7 @@ function p256Key({ privateKey }: TestMember): KeyObject {
   } catch {
     // The provider has its own key format.
   }
-  throw new NotTested('the members have no P-256 keys')
+  throw new NotApplicable('the members have no P-256 keys')
 }
 
 /** Returns whether S is in the lower half of the group order. The signature is SEQUENCE { INTEGER r, INTEGER s }. */
@@ -48,7 +48,7 @@ export const changeRules: Rules<IdentitySubject> = {
 
   'replacing the root certificate of an MSP ends the trust in its members': ({ provider, organizations }) => {
     const [first, second] = organizations
-    if (parse(first!.mspConfig).rootCerts.length === 0) throw new NotTested('the MSPs have no root certificates')
+    if (parse(first!.mspConfig).rootCerts.length === 0) throw new NotApplicable('the MSPs have no root certificates')
     const { identity } = first!.members[0]!
     provider.createMembership([first!.mspConfig]).identity(identity)
     const replaced = provider.createMembership([edited(second!.mspConfig, { name: first!.mspId })])
@@ -59,7 +59,7 @@ export const changeRules: Rules<IdentitySubject> = {
     const { mspId, mspConfig, members } = organizations[0]!
     const client = members.find(({ roles }) => roles.includes('client'))
     const units = parse(mspConfig).fabricNodeOus
-    if (client === undefined || units?.enable !== true) throw new NotTested('the MSPs have no node OUs')
+    if (client === undefined || units?.enable !== true) throw new NotApplicable('the MSPs have no node OUs')
     const swapped = { ...units, clientOuIdentifier: units.peerOuIdentifier, peerOuIdentifier: units.clientOuIdentifier }
     const principal = MSPRole.encode({ mspIdentifier: mspId, role: MSPRoleType.CLIENT })
     const verdicts = [mspConfig, edited(mspConfig, { fabricNodeOus: swapped })].map((config) => {
@@ -100,7 +100,7 @@ export const changeRules: Rules<IdentitySubject> = {
 
   'signs with ECDSA in DER with low S, and rejects high S, as Fabric does': async ({ provider, organizations }) => {
     if (provider.maxSignatureBytes !== undefined)
-      throw new NotTested('the provider declares a size, so it has a scheme of its own')
+      throw new NotApplicable('the provider declares a size, so it has a scheme of its own')
     const member = organizations[0]!.members[0]!
     const key = p256Key(member)
     const signer = provider.signer(member.identity, member.privateKey)
@@ -128,7 +128,10 @@ export const changeRules: Rules<IdentitySubject> = {
       }
       if (keys.length === 0) throw NotTested.without('externalKeys')
       assert.equal(new Set(keys.map(({ id }) => id)).size, keys.length, 'a key was generated twice')
-      for (const method of provider.signWithSync ? (['signWith', 'signWithSync'] as const) : (['signWith'] as const)) {
+      // A provider may hold only the keys of nodes, or only those of CAs.
+      const methods = (['signWith', 'signWithSync'] as const).filter((method) => provider[method] !== undefined)
+      assert.ok(methods.length > 0, 'generateKey requires signWith or signWithSync')
+      for (const method of methods) {
         const check = async (i: number): Promise<void> => {
           const reference = keys[i % keys.length]!
           // One message has the length of a digest, and must still be hashed.

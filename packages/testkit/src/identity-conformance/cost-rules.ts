@@ -4,7 +4,7 @@ import { FabricMSPConfig, MSPConfig } from '@heddle/api/model'
 import { serializeIdentity } from '@heddle/sdk'
 import { mspConfig } from '@heddle/sdk/admin'
 import { N } from '../crypto-conformance/curve.ts'
-import { NotTested, type Rules } from '../test-api.ts'
+import { NotApplicable, type Rules } from '../test-api.ts'
 import type { IdentitySubject } from './subject.ts'
 import { authority, untrustedCodes } from './x509-organizations.ts'
 
@@ -79,6 +79,9 @@ export const costRules: Rules<IdentitySubject> = {
     refused,
   }) => {
     const configs = organizations.map((each) => each.mspConfig)
+    const { screen, preverify } = provider.createMembership(configs)
+    if ((provider.screenMsp ?? screen ?? preverify) === undefined)
+      throw new NotApplicable('the provider has no screenMsp, screen or preverify')
     for (const config of configs) provider.screenMsp?.(config)
     const members = organizations.flatMap((each) => each.members.map(({ identity }) => identity))
     for (const origin of ['request', 'ledger'] as const) {
@@ -96,9 +99,9 @@ export const costRules: Rules<IdentitySubject> = {
     organizations,
     keyType,
   }) => {
-    if (provider.screenMsp === undefined) throw new NotTested('the provider refuses no MSP for its cost')
+    if (provider.screenMsp === undefined) throw new NotApplicable('the provider refuses no MSP for its cost')
     if (FabricMSPConfig.decode(MSPConfig.decode(organizations[0]!.mspConfig).config).rootCerts.length === 0)
-      throw new NotTested('the MSPs have no root certificates')
+      throw new NotApplicable('the MSPs have no root certificates')
     const roots = Array.from({ length: 31 }, (_, i) => authority('root', `${i}`))
     const configOf = (count: number) => mspConfig({ mspId: 'A', roots: roots.slice(0, count).map((each) => each.certificate) })
     assert.throws(() => provider.screenMsp!(configOf(30), configOf(1)), TOO_EXPENSIVE)

@@ -283,6 +283,7 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
 }
 
 const ONLY_WHERE_VERIFIED = [
+  'during an outage signing and verifying fail with a temporary error, and never with a wrong verdict',
   'rejects signatures over other data, by other keys or malformed, with results in order',
   'rejects a private key that does not match the identity',
   'verdicts stay correct in large, repeated and concurrent batches',

@@ -12,7 +12,7 @@ import {
 import { serializeIdentity } from '@heddle/sdk'
 import { mspConfig } from '@heddle/sdk/admin'
 import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS, MAX_IDENTITY_BYTES } from '@heddle/sdk/testing'
-import { NotTested, type Rule, type Rules } from '../test-api.ts'
+import { NotApplicable, type Rule, type Rules } from '../test-api.ts'
 import { ED25519_CLIENT, ED25519_ISSUER } from './ed25519-vector.ts'
 import type { IdentitySubject } from './subject.ts'
 import { authority } from './x509-organizations.ts'
@@ -51,7 +51,7 @@ const x509 =
   (rule: (subject: ReturnType<typeof twins>) => void): Rule<IdentitySubject> =>
   ({ provider, organizations, keyType }) => {
     if (FabricMSPConfig.decode(MSPConfig.decode(organizations[0]!.mspConfig).config).rootCerts.length === 0)
-      throw new NotTested('the MSPs have no root certificates')
+      throw new NotApplicable('the MSPs have no root certificates')
     rule(twins(provider, keyType))
   }
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { OrderError } from '@heddle/consensus-kit'
 import { graceOf } from '../faults/grace.ts'
 import { RandomData } from '../random-data.ts'
-import { NotTested, needs, type Rules } from '../test-api.ts'
+import { NotApplicable, NotTested, needs, type Rules } from '../test-api.ts'
 import { awaiting, progress } from '../wait.ts'
 import { CHANNEL, type Cluster, type ClusterNode, genesisNodes } from './cluster.ts'
 import { textsOf } from './plain-envelope.ts'
@@ -162,18 +162,21 @@ export const memberTests: Rules<Subject> = {
 
   'ordinary blocks have the same generation on every node': async ({ cluster }) => {
     const running = await cluster()
+    if (running.node(0).consenter.generationOf === undefined) throw new NotApplicable('the consenter has no generationOf')
     const made = new Submissions(running)
     const generations = new Set<number | undefined>()
     for (let round = 0; round < 2; round++) {
       await made.verify()
-      for (const { consenter, host } of running.nodes) generations.add(consenter.generationOf?.(host.config.ordering, host.tip))
+      for (const { consenter, host } of running.nodes) generations.add(consenter.generationOf!(host.config.ordering, host.tip))
     }
     assert.equal(generations.size, 1, `the generations are ${[...generations].join(', ')}, although there was no recovery`)
   },
 
   'preflight settles when its signal aborts': async ({ cluster }) => {
+    const node = (await cluster()).node(0)
+    if (node.consenter.preflight === undefined) throw new NotApplicable('the consenter has no preflight')
     const abort = new AbortController()
-    const settled = Promise.allSettled([(await cluster()).node(0).preflight(abort.signal)])
+    const settled = Promise.allSettled([node.preflight(abort.signal)])
     abort.abort()
     await settled
   },

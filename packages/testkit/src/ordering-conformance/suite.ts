@@ -24,13 +24,18 @@ export interface OrderingSuite extends SuiteOptions {
    * in-memory log. The nodes of a test share the options; tests do not.
    */
   readonly prepare?: () => Promise<{ readonly options: unknown; dispose?(): Promise<void> }>
-  /** The number of orderers in a test. Default: one for the fault model `none`, three for `crash`, four for `byzantine`. */
+  /** The number of orderers in a test. Default: one for the fault model `none`, three for `crash`, four for `byzantine`, within the plugin's limits. */
   readonly nodes?: number
   /** Returns the channel's consensus metadata. Default: the plugin's `genesisMetadata`, or none. */
   readonly metadata?: (names: readonly string[]) => Uint8Array
 }
 
 const DEFAULT_NODES: Readonly<Record<OrderingCapabilities['faultModel'], number>> = { none: 1, crash: 3, byzantine: 4 }
+
+/** Returns the number of orderers that is nearest to `wanted` among those that a plugin declares. */
+export function withinLimits(wanted: number, { nodes }: OrderingCapabilities): number {
+  return Math.min(Math.max(wanted, nodes.min), nodes.max ?? Number.POSITIVE_INFINITY)
+}
 
 interface Subject {
   /** Returns the plugin's options, whose resources are released after the test. */
@@ -375,7 +380,7 @@ const ONE_NODE = 'the cluster has a single node'
  */
 export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
   const { plugin } = suite
-  const nodes = suite.nodes ?? DEFAULT_NODES[plugin.capabilities.faultModel]
+  const nodes = suite.nodes ?? withinLimits(DEFAULT_NODES[plugin.capabilities.faultModel], plugin.capabilities)
   const names = Array.from({ length: nodes }, (_, i) => `orderer${i}`)
   const alone: readonly Skip[] = nodes > 1 ? [] : Object.keys(multiNodeTests).map((test) => ({ test, reason: ONE_NODE }))
   const { faultModel } = plugin.capabilities

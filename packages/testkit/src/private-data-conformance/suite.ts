@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/core'
 import { assertNeverAbsent, type ReadErrorHook } from '../faults/io-errors.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
-import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { NotApplicable, needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** A private data store under test. */
 export interface PrivateDataSubject extends ReadErrorHook {
@@ -127,11 +127,12 @@ const rules: Rules<PrivateDataSubject> = {
   },
 
   'salvage keeps what is intact, and has a range with its block audited': async ({ store }) => {
+    if (store.salvage === undefined) throw new NotApplicable('the store has no salvage')
     const data = new RandomData('salvage')
     for (const block of [5, 1000]) {
       const sets = writeSets(data, 2)
       await store.put(block, sets)
-      await store.salvage?.(block, async () => [])
+      await store.salvage(block, async () => [])
       let [first, last] = store.auditSalvaged ? [-1, -1] : [block, block]
       await store.auditSalvaged?.(async (...range) => {
         ;[first, last] = range

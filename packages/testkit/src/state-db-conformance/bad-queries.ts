@@ -3,8 +3,8 @@ import type { KeyedValue, StateDB } from '@heddle/api/state-db'
 import { HeddleError } from '@heddle/sdk'
 import { dutyOf } from '../backend.ts'
 import { RandomData } from '../random-data.ts'
-import { NotTested, needs, type Rules } from '../test-api.ts'
-import { drain, type StateDbSubject } from './subject.ts'
+import { NotApplicable, needs, type Rules } from '../test-api.ts'
+import { drain, type StateDbSubject, viewOf } from './subject.ts'
 
 const SECRET = 'stored-secret'
 const nested = (depth: number): string => `${'['.repeat(depth)}${']'.repeat(depth)}`
@@ -108,16 +108,18 @@ export const badQueryRules: Rules<StateDbSubject> = {
     const pages: string[][] = []
     const bookmarks = ['']
     while (pages.length < 4) {
-      const snapshot = await db.snapshot()
+      const snapshot = await viewOf(db)
       const results = snapshot.query!('cc', where('{"a":1}'), { size: 2, bookmark: bookmarks.at(-1)! })
       const page: KeyedValue[] = []
       try {
         // The caller, not the iterator, ends a page.
         for (let i = 0; i < 2; i++) page.push(...(await results.next(1)))
       } catch (error) {
-        throw pages.length === 0 && dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+        throw pages.length === 0 && dutyOf(error) === 'fix-input'
+          ? new NotApplicable("the query language is not CouchDB's")
+          : error
       }
-      if (results.bookmark === undefined) throw new NotTested('the results have no bookmark')
+      if (results.bookmark === undefined) throw new NotApplicable('the results have no bookmark')
       bookmarks.push(await results.bookmark())
       const { examined = page.length } = (await results.statistics?.()) ?? {}
       assert.ok(examined >= page.length, 'statistics must count every result as examined')
@@ -139,11 +141,11 @@ export const badQueryRules: Rules<StateDbSubject> = {
     )
     await db.setIndexes?.('cc', [{ name: 'index', fields: ['a'] }])
     await db.setIndexes?.('cc2', [])
-    const snapshot = await db.snapshot()
+    const snapshot = await viewOf(db)
     for (const reader of [db, snapshot])
       for (const namespace of namespaces) {
         const found = await drain(reader.query!(namespace, where('{"a":1}'))).catch((error: unknown) => {
-          throw dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+          throw dutyOf(error) === 'fix-input' ? new NotApplicable("the query language is not CouchDB's") : error
         })
         assert.deepEqual(
           found.map(({ key }) => key),
@@ -180,7 +182,7 @@ export const badQueryRules: Rules<StateDbSubject> = {
           })
         await db.commit(writes, version)
         const found = await drain(db.query!('cc', where('{"a":1}'))).catch((error) => {
-          throw i === 0 && dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+          throw i === 0 && dutyOf(error) === 'fix-input' ? new NotApplicable("the query language is not CouchDB's") : error
         })
         assert.deepEqual(found.map(({ key }) => key).sort(), [...model.keys()].filter((key) => model.get(key) === 1).sort())
       }

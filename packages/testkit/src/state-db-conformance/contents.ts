@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { StateDB } from '@heddle/api/state-db'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'
 import type { Rules } from '../test-api.ts'
-import { drain, type StateDbSubject } from './subject.ts'
+import { drain, type StateDbSubject, viewOf } from './subject.ts'
 
 /** Keys that some server reserves, trims, or cannot put into a URL or a string literal. */
 const RESERVED_KEYS = [
@@ -131,7 +131,7 @@ export const contentRules: Rules<StateDbSubject> = {
       version,
     )
     const keys = entries.flatMap(([key]) => [key, 'absent'])
-    const snapshot = await db.snapshot()
+    const snapshot = await viewOf(db)
     for (const reader of [db, snapshot]) {
       const lengths: (number | undefined)[] = []
       while (lengths.length < keys.length) {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Height, StateDB, StateReader, StateSnapshot, StateWrite, VersionedValue } from '@heddle/api/state-db'
+import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/api/state-db'
 import { assertTransient, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { assertCorrectOrFailing, type Reads } from '../faults/io-errors.ts'
@@ -7,7 +7,7 @@ import { cutAtEachPoint } from '../faults/points.ts'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
 import { turn } from '../wait.ts'
-import { drain, MAX_ENTRIES, type StateDbSubject } from './subject.ts'
+import { drain, MAX_ENTRIES, type StateDbSubject, type View, viewOf } from './subject.ts'
 
 const NAMESPACES = ['cc', 'CC', 'cc\u0000private', 'c', '_lifecycle']
 /** A default TextDecoder drops the byte order mark of the second key. */
@@ -151,7 +151,7 @@ async function filled(db: StateDB, blocks: number): Promise<Model> {
  *
  * @param given the snapshot to read. Default: a new one for each read.
  */
-export function stateReads(db: StateDB, { namespace, key, value, ...rest }: StateWrite, given?: StateSnapshot): Reads {
+export function stateReads(db: StateDB, { namespace, key, value, ...rest }: StateWrite, given?: View): Reads {
   const expected = summary({ value: value!, ...rest })
   const ways: Record<string, (reader: StateReader) => Promise<VersionedValue | undefined>> = {
     get: async (reader) => reader.get(namespace, key),
@@ -161,6 +161,7 @@ export function stateReads(db: StateDB, { namespace, key, value, ...rest }: Stat
   const reads: Record<string, () => Promise<void>> = {}
   for (const [name, read] of Object.entries(ways)) {
     reads[name] = async () => assert.equal(summary(await read(db)), expected)
+    if (!db.capabilities.snapshot) continue
     reads[`${name} of a snapshot`] = async () => {
       const snapshot = given ?? (await db.snapshot())
       assert.equal(summary(await read(snapshot).finally(() => given ?? snapshot.release())), expected)
@@ -205,13 +206,13 @@ export const modelRules: Rules<StateDbSubject> = {
     await model.compareStore(db)
   },
 
-  'a snapshot reads the latest commit in the same order as the store': async ({ db }) => {
+  'a snapshot reads the latest commit in the same order as the store': needs('snapshot', async ({ db }) => {
     const model = await filled(db, 8)
     const snapshot = await db.snapshot()
     assert.equal(snapshot.height?.blockNumber, 8)
     await model.compare(snapshot, 8)
     await snapshot.release()
-  },
+  }),
 
   'every read of a snapshot matches the model at its height, however late it is first read': needs('snapshot', async ({ db }) => {
     const model = await filled(db, 4)
@@ -236,7 +237,7 @@ export const modelRules: Rules<StateDbSubject> = {
     const model = await filled(db, 2)
     // A leak exhausts a connection pool long before this count.
     for (let i = 0; i < 150; i++) {
-      const snapshot = await db.snapshot()
+      const snapshot = await viewOf(db)
       const iterator = (i % 2 === 0 ? snapshot : db).range('cc', '', '')
       await iterator.next(1)
       await iterator.close()
@@ -281,7 +282,7 @@ export const modelRules: Rules<StateDbSubject> = {
       const entry = (await drain(db.range('cc', '', '')))[0]!
       const present = entry.key
       // A snapshot from before the outage reaches the backend only when it is read.
-      const snapshot = await db.snapshot()
+      const snapshot = await viewOf(db)
       const reads = stateReads(db, { namespace: 'cc', ...entry }, snapshot)
       await duringOutage(
         subject,

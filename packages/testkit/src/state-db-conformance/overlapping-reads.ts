@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { KeyedValue, StateDB, StateIterator } from '@heddle/api/state-db'
 import { withSnapshots } from '@heddle/storage'
 import { dutyOf } from '../backend.ts'
-import { NotTested, needs, type Rules } from '../test-api.ts'
+import { NotApplicable, needs, type Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'
 
 /** More than a store is likely to read at once. */
@@ -40,7 +40,7 @@ async function queryAcrossCommits(db: StateDB): Promise<void> {
       const text = `{"selector":{"n":{"$gt":4}}${sort}}`
       await fill(db, ++block)
       const expected = await drain(db.query!('cc', text)).catch((error: unknown) => {
-        throw dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+        throw dutyOf(error) === 'fix-input' ? new NotApplicable("the query language is not CouchDB's") : error
       })
       const snapshot = await db.snapshot()
       const found = await readAcross(snapshot.query!('cc', text), () => change(db, ++block))
@@ -66,7 +66,7 @@ export const overlappingReadRules: Rules<StateDbSubject> = {
   'if a query has useEarlier, it returns the results that a commit has overwritten': needs('richQuery', async ({ db }) => {
     const probe = db.query!('cc', '{"selector":{}}')
     await probe.close()
-    if (probe.useEarlier === undefined) throw new NotTested('its queries have no useEarlier')
+    if (probe.useEarlier === undefined) throw new NotApplicable('its queries have no useEarlier')
     await queryAcrossCommits(withSnapshots(db))
   }),
 }

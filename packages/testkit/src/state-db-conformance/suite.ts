@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Height, KeyedValue, StateDB, StateReader, StateWrite } from '@heddle/api/state-db'
+import type { Height, KeyedValue, StateDB, StateDBWithoutSnapshots, StateReader, StateWrite } from '@heddle/api/state-db'
 import { assertCorrectOrFailing } from '../faults/io-errors.ts'
 import { cutWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { RandomData } from '../random-data.ts'
@@ -8,7 +8,7 @@ import { badQueryRules } from './bad-queries.ts'
 import { contentRules } from './contents.ts'
 import { modelRules } from './model.ts'
 import { overlappingReadRules } from './overlapping-reads.ts'
-import { drain, type StateDbSubject } from './subject.ts'
+import { drain, type StateDbSubject, viewOf } from './subject.ts'
 import { stateWorkload } from './workload.ts'
 
 export type { StateDbSubject }
@@ -17,7 +17,7 @@ export type { StateDbSubject }
 export interface StateDbSuite extends SuiteOptions {
   readonly name: string
   /** Creates and opens an empty store. */
-  create(): Promise<StateDbSubject>
+  create(): Promise<StateDbSubject | StateDbSubject<StateDBWithoutSnapshots>>
 }
 
 const text = new TextEncoder()
@@ -56,7 +56,7 @@ const tests: Rules<StateDbSubject> = {
   },
 
   'has a query method exactly if it declares richQuery': async ({ db }) => {
-    const snapshot = await db.snapshot()
+    const snapshot = await viewOf(db)
     assert.equal(typeof db.query === 'function', db.capabilities.richQuery)
     assert.equal(typeof snapshot.query === 'function', db.capabilities.richQuery)
     await snapshot.release()
@@ -368,7 +368,8 @@ export function stateDbConformance(api: TestApi, suite: StateDbSuite): void {
       name: `StateDB: ${suite.name}`,
       rules: { ...tests, ...contentRules, ...badQueryRules, ...modelRules, ...overlappingReadRules, ...faultRules },
       async create() {
-        const given = await suite.create()
+        // The rules call `snapshot` only if the store declares it.
+        const given = (await suite.create()) as StateDbSubject
         const subject = storeSubject(given, given.db)
         return { ...subject, db: subject.store }
       },

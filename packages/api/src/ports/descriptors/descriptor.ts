@@ -38,6 +38,8 @@ export interface PortDescriptor<T = Record<string, unknown>> {
   readonly name: string
   /** The methods that an implementation must have. */
   readonly methods: readonly (keyof T & string)[]
+  /** Those of `methods` that an implementation may omit if it sets the capability of the same name to false. */
+  readonly capabilityMethods?: readonly (keyof T & string)[]
   /** Properties that must not be undefined. */
   readonly properties?: readonly (keyof T & string)[]
   /** Properties that must be promises. */
@@ -55,8 +57,13 @@ export function describePort<T>(descriptor: PortDescriptor<T>): PortDescriptor {
 }
 
 /** Returns the first required method that an implementation lacks. */
-export function missingMethod({ methods }: Pick<PortDescriptor, 'methods'>, implementation: unknown): string | undefined {
-  return methods.find((name) => typeof (implementation as Record<string, unknown> | undefined)?.[name] !== 'function')
+export function missingMethod(
+  { methods, capabilityMethods = [] }: Pick<PortDescriptor, 'methods' | 'capabilityMethods'>,
+  implementation: unknown,
+): string | undefined {
+  const members: Record<string, unknown> = Object(implementation)
+  const mayOmit = (name: string): boolean => capabilityMethods.includes(name) && Object(members.capabilities)[name] === false
+  return methods.find((name) => typeof members[name] !== 'function' && !mayOmit(name))
 }
 
 export const READ = { hasDeadline: true, retryForMs: Number.POSITIVE_INFINITY, isIdempotent: true } as const

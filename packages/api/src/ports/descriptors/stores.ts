@@ -47,6 +47,7 @@ const STATE_SNAPSHOT = describePort<StateSnapshot>({
 export const STATE_DB = describePort<StateDB>({
   name: 'StateDB',
   methods: ['get', 'getMany', 'range', 'snapshot', 'savePoint', 'commit', 'entries', 'close'],
+  capabilityMethods: ['snapshot'],
   properties: ['capabilities'],
   contracts: {
     ...stateReads(READ),

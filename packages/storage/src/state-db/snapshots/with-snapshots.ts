@@ -1,5 +1,5 @@
 import type { StateDB } from '@heddle/api'
-import type { Height, StateIterator, StateSnapshot, StateWrite } from '@heddle/api/state-db'
+import type { Height, StateDBWithoutSnapshots, StateIterator, StateSnapshot, StateWrite } from '@heddle/api/state-db'
 import { wrapPort } from '@heddle/api/utilities'
 import type { StateEntry } from '../remote/remote-state-db.ts'
 import { type Generation, StateView, type StoreReader } from './state-view.ts'
@@ -33,9 +33,9 @@ interface HeldGeneration extends Generation {
  * in a snapshot of the server if `createReader` provides one, and otherwise by keeping the values that it overwrites in memory.
  * A read whose values could not be kept fails with STATE_SNAPSHOT_EXPIRED.
  */
-export function withSnapshots(store: StateDB, createReader?: () => RetainableReader): StateDB {
+export function withSnapshots(store: StateDBWithoutSnapshots, createReader?: () => RetainableReader): StateDB {
   const generations = new Generations(store, createReader)
-  return wrapPort(store, {
+  return wrapPort(store as StateDB, {
     capabilities: { ...store.capabilities, snapshot: true },
     snapshot: () => generations.snapshot(),
     commit: (writes, savePoint) => generations.commit(writes, savePoint),
@@ -53,7 +53,7 @@ export function withSnapshots(store: StateDB, createReader?: () => RetainableRea
 }
 
 class Generations {
-  private readonly store: StateDB
+  private readonly store: StateDBWithoutSnapshots
   private readonly createReader: (() => RetainableReader) | undefined
   private readonly log = new UndoLog()
   /** The earlier generations that have readers and depend on the log, oldest first. */
@@ -61,7 +61,7 @@ class Generations {
   private current: HeldGeneration
   private epoch = 0
 
-  constructor(store: StateDB, createReader: (() => RetainableReader) | undefined) {
+  constructor(store: StateDBWithoutSnapshots, createReader: (() => RetainableReader) | undefined) {
     this.store = store
     this.createReader = createReader
     this.current = this.generation(0, Promise.resolve())
