@@ -17,7 +17,8 @@ export default {
   // A plugin is exported both by name and as the default, on purpose.
   exclude: ['duplicates'],
   // The tools of the site are installed separately, so knip could not resolve them.
-  ignore: ['docs/tooling/**'],
+  // The examples for plugin authors run from a copy, as a reader's would.
+  ignore: ['docs/tooling/**', 'docs/plugins/examples/**'],
   // Tests run these programs of the operating system.
   ignoreBinaries: ['apt-get', 'cc', 'docker-compose', 'java', 'keytool', 'mount', 'mvn', 'openssl', 'softhsm2-util', 'unshare'],
   workspaces: {

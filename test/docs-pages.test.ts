@@ -23,9 +23,7 @@ function inSources(pattern: RegExp): string[] {
 }
 
 it('the plugin tutorial ends with the Paxos of the example', () => {
-  const steps = filesBelow('docs/tutorials/plugin')
-    .sort()
-    .flatMap((page) => stepsOf(read(page)))
+  const steps = stepsOf(read('docs/plugins/tutorial.md'))
   let paxos = ''
   for (const step of steps) {
     if (step.kind === 'write' && step.path === 'src/paxos.ts') paxos = step.code

@@ -1,7 +1,7 @@
 // @module-tag extended
 
 import { execFile } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify, stripVTControlCharacters } from 'node:util'
@@ -15,19 +15,32 @@ import { chaincodeRuntimeConformance, conformance, identityConformance, type Tes
 import { root } from './source-tree.ts'
 
 const folder = join(root, '.cache', 'docs-plugins')
-const kinds = ['ordering', 'bft-ordering', 'state-database', 'identity', 'chaincode-runtime', 'dissemination']
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const guides = ['write-a-plugin', 'test-a-plugin', ...kinds.map((kind) => `plugins/${kind}`)]
-const page = [...guides.map((name) => `docs/guides/${name}.md`), 'docs/reference/plugin-api.md'].map(read).join('')
+const guides = ['README', 'testing', 'ordering', 'byzantine-ordering', 'state-database', 'identity', 'chaincode-runtime']
+const page = guides.map((name) => read(`docs/plugins/${name}.md`)).join('')
 const outputs = new Map([...page.matchAll(/^```text output of (\S+)\n(.*?)\n```$/gms)].map(([, name, text]) => [name!, text!]))
 const examples = new Map([...page.matchAll(/^```(?:ts|js) (\S+)\n(.*?)^```$/gms)].map(([, name, code]) => [name!, code!]))
+
+// The pages show once how to run the starter's contract on a plugin, and for the other plugins only say how to select them.
+for (const [name, selection] of Object.entries({
+  'quorum-ordering': 'ordering: plugin, orderers: 4',
+  'state-db': 'stateDb: plugin',
+  'chaincode-runtime': 'chaincodeRuntime: plugin({ slow: 500 })',
+  dissemination: 'dissemination: plugin({ retryDelay: 20 })',
+})) {
+  const program = examples.get('try-ordering.ts')!.replace('./ordering.ts', `./${name}.ts`)
+  examples.set(`try-${name}.ts`, program.replace(/ordering: plugin,\s+orderers: 2/, selection))
+  outputs.set(`try-${name}.ts`, outputs.get('try-ordering.ts')!)
+}
 
 const load = (name: string): Promise<Record<string, unknown>> => import(/* @vite-ignore */ pathToFileURL(join(folder, name)).href)
 
 // Checks that the examples in the plugin author's guide work as written.
 rmSync(folder, { recursive: true, force: true })
-mkdirSync(folder, { recursive: true })
+cpSync(join(root, 'docs/plugins/examples'), folder, { recursive: true })
 for (const [name, code] of examples) writeFileSync(join(folder, name), code)
+// The subject for the simulator wraps any ordering plugin.
+writeFileSync(join(folder, 'plugin.ts'), examples.get('leader-ordering.ts')!)
 writeFileSync(join(folder, 'contract.ts'), read('packages/cli/templates/starter/src/contract.ts'))
 // The repository's test configuration maps package names to the sources.
 const tsconfig = { extends: '../../tsconfig.test.json', compilerOptions: { noEmit: true }, include: ['*.ts'] }
@@ -43,8 +56,20 @@ describe('the plugin guide', () => {
   )
 
   it.each(['block-store', 'transport', 'certificate-authority'])('quotes the template for a %s', (kind) => {
-    const [, excerpt] = /^```ts excerpt of \S+\n(.*?)^```$/ms.exec(read(`docs/guides/plugins/${kind}.md`))!
+    const [, excerpt] = /^```ts excerpt of \S+\n(.*?)^```$/ms.exec(read(`docs/plugins/${kind}.md`))!
     expect(read(`packages/cli/templates/${kind}.ts`)).toContain(excerpt)
+  })
+
+  it('quotes the example of dissemination', () => {
+    const [, excerpt] = /^```ts excerpt of \S+\n(.*?)^```$/ms.exec(read('docs/plugins/dissemination.md'))!
+    const unindented = (text: string): string => text.replace(/^ +/gm, '')
+    expect(unindented(read('docs/plugins/examples/dissemination.ts'))).toContain(unindented(excerpt!))
+  })
+
+  it('shows a command that prints the rules', async () => {
+    const [, script] = /^node -p "(.+)"$/m.exec(page)!
+    const { stdout } = await promisify(execFile)(process.execPath, ['-p', script!], { cwd: folder })
+    expect(stdout).toContain('StateDB\n  a new store is empty and has no save point\n')
   })
 
   it('names no export, option or error code that does not exist, and its examples have no type errors', async () => {

@@ -2,65 +2,40 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { PluginKind } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
-import { conformance } from '../packages/testkit/src/index.ts'
+import { listRules } from '../packages/testkit/src/index.ts'
 import { root } from './source-tree.ts'
 
-// The reference's lists of rules are generated from the suites. `vitest run -u test/docs-rules` updates them.
-
-const PAGES: Readonly<Record<PluginKind | 'network', string>> = {
-  ordering: 'ports/ordering',
-  stateDb: 'ports/state-database',
-  blockStore: 'ports/block-store',
-  identity: 'ports/identity',
-  chaincodeRuntime: 'ports/chaincode-runtime',
-  dissemination: 'ports/dissemination',
-  transport: 'ports/transport',
-  certificateAuthority: 'ports/certificate-authority',
-  service: 'ports/service',
-  network: 'conformance',
+const PAGES: Readonly<Record<PluginKind, string>> = {
+  ordering: 'ordering',
+  stateDb: 'state-database',
+  blockStore: 'block-store',
+  identity: 'identity',
+  chaincodeRuntime: 'chaincode-runtime',
+  dissemination: 'dissemination',
+  transport: 'transport',
+  certificateAuthority: 'certificate-authority',
+  service: 'service',
 }
 
-const ALL_CAPABILITIES = {
-  durable: true,
-  snapshot: true,
-  richQuery: true,
-  checksums: true,
-  verifies: true,
-  externalKeys: true,
-  isolated: true,
-  faultModel: 'crash',
-  nodes: { min: 1 },
-}
+// The pages do not list the rules, and refer to `listRules` instead.
+it.each<[PluginKind, string]>([
+  ['ordering', 'a protocol on orderingFromQuorum withstands the fuzzer'],
+  ['stateDb', 'a snapshot does not see later commits'],
+  ['blockStore', 'reports damaged files to the operator, and never returns wrong data'],
+  ['identity', 'rejects a private key that does not match the identity'],
+  ['chaincodeRuntime', 'isolated: process.exit terminates the chaincode, not the host'],
+  ['dissemination', 'a new network continues from the data folder'],
+  ['transport', 'admits the callers of an adopted connection like any other'],
+  ['certificateAuthority', 'issued lists a renewed certificate, so that a revocation covers it'],
+  ['service', 'keeps channels apart'],
+])('listRules has the %s rules, also those that need a capability or a hook', (kind, rule) => {
+  const lines = listRules(kind).split('\n')
+  expect(lines).toEqual(expect.arrayContaining([`  ${rule}`, 'network']))
+  expect(lines.filter((line) => line.includes('not tested'))).toEqual([])
+})
 
-/** Returns the rules for a kind of plugin as Markdown list items, by suite. */
-function rulesOf(provides: string): Map<string, string[]> {
-  const suites = new Map<string, string[]>()
-  let rules: string[] = []
-  const add = (title: string): void =>
-    void rules.push(
-      `- ${title.replace(/not tested: no (\w+)( hook)? was given/, 'needs the `$1`$2').replace(' (not tested: the store is in a server)', '')}`,
-    )
-  conformance({ name: 'any', provides, capabilities: ALL_CAPABILITIES, create: () => expect.unreachable() } as never, {
-    describe(name, body) {
-      rules = []
-      suites.set(name.replace(': any', ''), rules)
-      body()
-    },
-    it: Object.assign(add, { skip: add }),
-  })
-  return suites
-}
-
-it.each(Object.entries(PAGES))('the reference lists every %s rule', async (kind, page) => {
-  const suites = [...rulesOf(kind === 'network' ? 'stateDb' : kind)].filter(
-    ([name]) => (name === 'network') === (kind === 'network'),
-  )
-  const list = suites.map(([name, rules]) => `${suites.length > 1 ? `Suite "${name}":\n\n` : ''}${rules.join('\n')}\n\n`).join('')
-  const path = join(root, `docs/reference/${page}.md`)
-  const text = readFileSync(path, 'utf8')
-  const section = new RegExp(`(<!-- rules: ${kind} -->\n).*(<!-- end of rules -->)`, 's')
-  expect(text).toMatch(section)
-  await expect(text.replace(section, (_, start, end) => `${start}\n${list}${end}`)).toMatchFileSnapshot(path)
+it('listRules names the kinds if it is given another', () => {
+  expect(() => listRules('state' as never)).toThrow(/no kind of plugin "state"; use one of ordering, stateDb/)
 })
 
 /** The files of the testkit that have the rules for each kind of plugin. */
@@ -76,13 +51,13 @@ const SOURCES: Readonly<Record<PluginKind, string>> = {
   service: 'conformance/service-suite.ts',
 }
 
-it.each(Object.entries(SOURCES))('the reference names every error code that a %s rule expects', (kind, pattern) => {
+it.each(Object.entries(SOURCES))('the page names every error code that a %s rule expects', (kind, pattern) => {
   const files = globSync(join(root, 'packages/testkit/src', pattern))
   const catalog = readFileSync(join(root, 'docs/errors.md'), 'utf8')
   expect(files).not.toEqual([])
   // The code of an error that the suite creates is an input for the plugin.
   const source = files.map((path) => readFileSync(path, 'utf8').replaceAll(/Error\(\s*'\w+'/g, '')).join()
   const codes = new Set(source.match(/(?<=')[A-Z]+_[A-Z_]+(?=')/g)?.filter((code) => catalog.includes(`\`${code}\``)))
-  const page = readFileSync(join(root, `docs/reference/${PAGES[kind as PluginKind]}.md`), 'utf8')
+  const page = readFileSync(join(root, `docs/plugins/${PAGES[kind as PluginKind]}.md`), 'utf8')
   expect([...codes].filter((code) => !page.includes(code))).toEqual([])
 })

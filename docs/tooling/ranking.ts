@@ -54,7 +54,7 @@ export const INDEX_OPTIONS = {
 const WEIGHTS: readonly [RegExp, number][] = [
   [/\/(changelog|contents)\.html/, 0.2],
   [/\/api\/|\/errors\.html|\/configuration\.html/, 0.4],
-  [/\/plugins\/|\/ports\/|\/test\/|\/cli\.html/, 0.7],
+  [/\/plugins\/|\/test\/|\/cli\.html/, 0.7],
   [/\/guides\//, 1.6],
   [/\/(getting-started|glossary|tutorials|concepts)[/.]/, 1.3],
 ]

@@ -35,9 +35,17 @@ function linkToFolder(path: string): string {
 }
 
 const LEARNING_PATHS = [
-  ['application', 'Build an application', 'Write a typed contract with users, private data and events, and give it a backend.'],
-  ['network', 'Compose a network', 'Describe a network in code. Then swap its consensus and its database, and keep its data.'],
-  ['plugin', 'Write a plugin', 'Order transactions with your own code, from a simple log to a replicated protocol.'],
+  [
+    'tutorials/application/1-',
+    'Build an application',
+    'Write a typed contract with users, private data and events, and give it a backend.',
+  ],
+  [
+    'tutorials/network/1-',
+    'Compose a network',
+    'Describe a network in code. Then swap its consensus and its database, and keep its data.',
+  ],
+  ['plugins/tutorial', 'Write a plugin', 'Order transactions with your own code, from a simple log to a replicated protocol.'],
 ] as const
 
 const ACTIONS = [
@@ -51,9 +59,9 @@ function homePage(): string {
   // test/docs-snippets.slow.test.ts runs this example, and checks its output.
   const [, example, output] = /^(```ts compose\.ts\n.*?^```)\s+It prints `([^`]+)`/ms.exec(read('README.md')) ?? []
   if (example === undefined) throw new Error('The home page shows compose.ts of README.md and its output, but they are missing.')
-  const paths = LEARNING_PATHS.map(([folder, title, details]) => {
-    const first = files.find((path) => path.startsWith(`docs/tutorials/${folder}/1-`))
-    if (first === undefined) throw new Error(`The home page links to docs/tutorials/${folder}, which has no first part.`)
+  const paths = LEARNING_PATHS.map(([prefix, title, details]) => {
+    const first = files.find((path) => path.startsWith(`docs/${prefix}`))
+    if (first === undefined) throw new Error(`The home page links to docs/${prefix}…, but no page starts with that.`)
     return `- [${title}](/${routeOf(first)}) ${details}`
   })
   const block = (name: string, ...parts: string[]) => [`<div class="${name}">`, ...parts, '</div>'].join('\n\n')

@@ -1,7 +1,7 @@
 // Follows Getting started and each tutorial from its first page to its last, in a project outside the repository.
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, delimiter, join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { afterAll, describe } from 'vitest'
 import { root } from '../../source-tree.ts'
 import { ENVIRONMENT } from '../packages/workspace.ts'
@@ -35,7 +35,7 @@ const PATHS = [
   { name: 'getting started', pages: 'docs/getting-started.md', installer: 'npm' },
   { name: 'application', pages: 'docs/tutorials/application/*.md', installer: 'pnpm' },
   { name: 'network', pages: 'docs/tutorials/network/*.md', installer: 'npm', tags: ['extended'] },
-  { name: 'plugin', pages: 'docs/tutorials/plugin/*.md', installer: 'pnpm', tags: ['extended'] },
+  { name: 'plugin', pages: 'docs/plugins/tutorial.md', parts: /^(?=## \d)/m, installer: 'pnpm', tags: ['extended'] },
 ]
 
 const servers = new AsyncDisposableStack()
@@ -66,9 +66,13 @@ for (const path of PATHS)
         return { reader: cleanups.adopt(new Reader(folder, env), (each) => each.stop()), port: await freePortRange(1) }
       })
       const step = sequence()
-      for (const file of globSync(join(root, path.pages)).sort())
-        step(basename(file), async () => {
+      const pages = globSync(join(root, path.pages))
+        .sort()
+        .map((file) => readFileSync(file, 'utf8'))
+      // A tutorial on one page has a test, and so a time limit, for each of its parts.
+      for (const text of pages.flatMap((page) => (path.parts ? page.split(path.parts) : page)))
+        step(/^#+ (.+)/.exec(text)![1]!, async () => {
           const { reader, port } = await begin()
-          for (const each of stepsOf(adapt(await onThisMachine(readFileSync(file, 'utf8'), port)))) await reader.follow(each)
+          for (const each of stepsOf(adapt(await onThisMachine(text, port)))) await reader.follow(each)
         })
     })

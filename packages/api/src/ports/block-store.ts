@@ -66,6 +66,7 @@ export interface BlockStore {
   append(block: Block): Promise<void>
   /** Appends consecutive blocks with a single datasync, and resolves when all of them are durable. */
   appendAll(blocks: readonly Block[]): Promise<void>
+  /** Returns undefined for a number outside the chain, including a negative one. */
   get(number: number): Promise<Block | undefined>
   /**
    * Returns one serialized envelope of the block that `get` returns, or undefined if there is none. Without this member, the history of a

@@ -124,7 +124,7 @@ export interface ExternalKeys {
 
 /**
  * The identity plugin of a network. It interprets the MSP definitions in the channel configuration and verifies
- * signatures. Core includes an implementation for X.509 with ECDSA.
+ * signatures. Core includes an implementation for X.509 with ECDSA. Each node has its own provider, and so have clients and tools.
  */
 export interface IdentityProvider extends ExternalKeys {
   readonly name: string
@@ -153,14 +153,15 @@ export interface IdentityProvider extends ExternalKeys {
    * no trust: it lets signatures be verified before the configuration that decides on trust is known.
    */
   keyOf(serialized: Uint8Array): PublicKey | undefined
-  /** Verifies signatures and returns the results in the order of `items`. */
+  /** Verifies signatures and returns the results in the order of `items`. Many calls run at once, each with one item or thousands. */
   verifyAll(
     items: readonly { readonly key: PublicKey; readonly data: Uint8Array; readonly signature: Uint8Array }[],
   ): Awaitable<readonly boolean[]>
   /**
    * Returns false for a signature in another encoding than the one that signers of this key produce. `verifyAll` may accept further encodings,
    * as Fabric does, and anyone can turn a signature into those. Orderers refuse them from clients, so that nobody can add bytes to
-   * another's envelope. The result does not say that the signature is valid. Default: every signature that verifies is canonical.
+   * another's envelope. The result does not say that the signature is valid. With batched signatures it also judges the signature of each
+   * root, so it has to be the same on every peer. Default: every signature that verifies is canonical.
    */
   isCanonicalSignature?(key: PublicKey, signature: Uint8Array): boolean
   /** Returns a further signature format, which channels may then enable by its capability. Default: none. */

@@ -25,8 +25,8 @@ export interface OrderedLog extends Lifecycle {
    * Appends non-empty records in the given order, possibly interleaved with those of other orderers. Resolves with the
    * position of the last record when all of them are durable under the log's guarantee.
    *
-   * By default the host makes one call at a time, and batches the records that arrive meanwhile. It retries failures
-   * for a while before it rejects transactions, except for LOG_NOT_READY, which it reports immediately.
+   * By default the host makes one call at a time, and batches the records that arrive meanwhile, up to 500 or 4 MiB. A call whose signal
+   * has aborted may overlap the next. The host retries failures for a while before it rejects transactions, except for LOG_NOT_READY, which it reports immediately.
    *
    * @throws LogError with duty `retry` (nothing was appended), `ask-status` (some records may have been) or `fix-input`
    * (they never will be)

@@ -129,7 +129,7 @@ export interface Decision {
   readonly consenterMetadata: Uint8Array
   /**
    * The required block number. A decision at or below the tip is ignored, which makes replay idempotent; on a BFT
-   * channel, the channel halts if that decision differs from the stored block. Default: the next number.
+   * channel, the channel halts with ORDER_CONFLICTING_DECISION if that decision differs from the stored block. Default: the next number.
    */
   readonly number?: number
   /**
@@ -244,12 +244,17 @@ export interface BlockProposalSupport {
    * repeated in the batch or is in the chain. The plugin must check for repeats of batches that it has not decided yet.
    * On a BFT channel, a signature that this node has verified under the same configuration is not verified again.
    *
+   * It also rejects an empty batch, an envelope that fails the ingress filters, a config among transactions, and a config that peers or
+   * `validateMetadata` would refuse. It does not check that the next plugin can take over in a migration, which depends on each orderer.
+   * A rejection is evidence against the proposer if this node's tip is the proposal's parent, or an ancestor with no config block between.
+   *
    * @throws OrderError. ORDER_UNAVAILABLE is not a verdict: this node could not verify the batch, or is behind.
    */
   verify(batch: Batch): Promise<readonly Submission[]>
   /**
    * Returns the number of the block that contains an envelope, once that block is durable, or undefined if the chain
-   * does not contain it. The host answers clients' late copies in this way, and never submits them.
+   * does not contain it. The host answers clients' late copies in this way, and never submits them. It knows every transaction of the chain
+   * and the last eight config updates. The plugin answers the submissions that it already holds when their block is decided or adopted.
    *
    * @throws OrderError ORDER_DUPLICATE_TRANSACTION if the chain has a different envelope with the same `replayKey`
    */
@@ -314,7 +319,7 @@ export interface BlockPuller {
 
 /** Membership of and messaging between the orderers of a channel. */
 export interface OrdererCluster {
-  /** The names of the channel's orderers, including this one. */
+  /** The names of the channel's orderers, including this one. On a BFT channel, `findConsenter` tells which of them votes. */
   readonly members: readonly string[]
   /** Returns the SerializedIdentity with which an orderer authenticates, if it is known before that orderer connects. */
   identityOf(member: string): Uint8Array | undefined
@@ -344,7 +349,7 @@ export interface ChannelHost
 /** Orders one channel on one node. An ordering plugin implements this interface. */
 export interface OrderingService extends Lifecycle {
   /**
-   * Orders an envelope. Resolves when the envelope is durably ordered under the plugin's fault model and its block is
+   * Orders an envelope. Up to 20,000 envelopes or 256 MiB are in flight per channel. Resolves when the envelope is durably ordered under the plugin's fault model and its block is
    * durable on this node.
    *
    * @param signal aborts when all callers have stopped waiting. The host has already answered them, and the plugin may

@@ -69,7 +69,11 @@ export interface ServiceEvent extends CommitEvent {
 export interface ResumeEvent {
   readonly channel: string
   readonly ledger: ServiceLedger
-  /** The number of the next block to be delivered. */
+  /**
+   * The number of the next block to be delivered. It comes from a checkpoint, which is earlier after a crash, a restore or a revert. It is 0
+   * if the ledger lacks the last handled block or has another in its place, if the checkpoint is damaged, or if the service's name now
+   * selects another plugin.
+   */
   readonly next: number
 }
 

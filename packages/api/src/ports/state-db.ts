@@ -86,7 +86,7 @@ export const STATE_PAGE_BYTES = 4 << 20
 export interface StateReader {
   get(namespace: Namespace, key: string): Awaitable<VersionedValue | undefined>
   /**
-   * Returns the values in the same order as `keys`.
+   * Returns the values in the same order as `keys`. Validation asks for up to 128 keys in a call.
    *
    * @param maxBytes lets the store end the list early, once it has read about this much. It must answer the first key.
    */

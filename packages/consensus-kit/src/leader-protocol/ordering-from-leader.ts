@@ -16,7 +16,11 @@ type CommonOptions = BatchingConfig &
 
 /**
  * Options of `orderingFromLeader`. The host derives its own timeouts from `heartbeat` (default: 100 ms) and `electionTimeout` (600 ms).
- * With the default `maxInflightBlocks` of 1, it proposes a batch only when the previous one is committed.
+ * With the default `maxInflightBlocks` of 1, it proposes a batch only when the previous one is committed. A leader that commits nothing
+ * for `submitTimeout` (10 s) reports that it is not ready.
+ *
+ * For slow links, the host limits the uncommitted batches to the bytes that a quorum has been seen to receive within two election timeouts,
+ * or within one second if that is longer. It starts with 256 KiB, and gives a larger envelope a batch of its own.
  */
 export interface OrderingFromLeaderOptions<Message = unknown, State = unknown> extends CommonOptions, Partial<LeaderTiming> {
   /** Creates the protocol for a channel. */

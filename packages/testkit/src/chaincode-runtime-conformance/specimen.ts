@@ -1,6 +1,36 @@
 /**
  * The chaincode that the conformance suite loads, with both correct and faulty functions. It has no imports, so it runs
- * wherever a module can be loaded. The reference for chaincode runtimes lists the functions that a specimen in another language needs.
+ * wherever a module can be loaded. A specimen in another language needs the functions below.
+ *
+ * The first argument of an invocation names the function. An unknown function fails, and `init` returns `init TXID`. A query returns a
+ * JSON list of `KEY=VALUE`.
+ *
+ * - `bytes BYTES`, `text`, `nothing`: return the argument, the text `grüße`, and no payload.
+ * - `response`: returns status 404, the message `no such letter` and the bytes 1, 2, 3.
+ * - `large SIZE`, `longMessage SIZE`: return that many bytes of value 7, and status 400 with a message of that length.
+ * - `count`: returns how often this instance has run it.
+ * - `facts`: returns JSON with `txId`, `channel`, `args`, `creator` (MSP ID and bytes), `transient` (pairs) and `timestamp` (seconds and
+ *   nanoseconds). Bytes are lists of numbers.
+ * - `throws`: fails with the message `no letter without a bank`.
+ * - `hangs`, `loops`, `exits`: read the key `started`, and then wait forever, compute forever, or end the process.
+ * - `get KEY`, `passOn KEY`, `many KEYS`: return a value without catching errors, or a JSON list of values as text.
+ * - `put KEY VALUE`, `del KEY`: write and delete a key.
+ * - `tryPut`, `privateRefused COLLECTION`: write any key. If that fails, return `caught`, and `caught: MESSAGE`.
+ * - `refused KEY`: reads a key, catches the error, and returns the JSON `[CODE, MESSAGE, true]`.
+ * - `policy KEY POLICY`: sets the key's validation parameter, reads it and returns it.
+ * - `hash COLLECTION KEY`: returns the hash of a private value.
+ * - `privateKeys COLLECTION`: copies `a1` to `new`, deletes `a2`, purges `b1`, and does for `b2` what `policy` does, with the policy `A`.
+ * - `range START END`, `rangeStart START END LIMIT`, `query QUERY`, `history KEY`: run a query. `rangeStart` closes it early, and
+ *   `history` lists `TXID=VALUE`.
+ * - `privateRange COLLECTION START END`, `privateQuery COLLECTION QUERY`: run a query on a collection.
+ * - `page START END SIZE BOOKMARK`: returns the JSON `[RESULTS, { fetchedRecordsCount, bookmark }]`.
+ * - `twoRanges`: opens the ranges before and from `c`, and returns the first two keys of each in turn, as JSON.
+ * - `call NAME CHANNEL ARGS`, `event NAME`: call a chaincode and return the JSON `[STATUS, MESSAGE, PAYLOAD]`; set an event with the
+ *   bytes 1, 2.
+ * - `interleaved KEY`: writes its transaction ID to `KEY 1`, reads `gate` and then `KEY`, writes the ID to `KEY 2`, and returns `TXID
+ *   VALUE`.
+ * - `record KEY VALUE`, `records`, `peer`: for the network rules: read a key and then write it, or delete it if the value is empty;
+ *   return all pairs of key and value as JSON; return the peer's MSP ID.
  */
 
 interface Stub {

@@ -23,7 +23,7 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
   readonly module?: string | URL
   /** For a transport, a message size in bytes that exceeds its limit. Without it, the limit is not tested. */
   readonly tooLarge?: number
-  /** For a chaincode runtime of another language, the specimen chaincode in that language. docs/plugins/chaincode-runtime.md lists its functions. */
+  /** For a chaincode runtime of another language, the specimen chaincode in that language. The network rules run only if it is a `module`. */
   readonly specimen?: ChaincodeSource
   /** For a service, returns or resolves with what it has stored on a peer, as plain data that depends only on the blocks. */
   readonly contents?: (service: Service, peer: string) => unknown
@@ -31,7 +31,7 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
 
 /**
  * Registers all conformance tests of a plugin: the rules of its port, and then a real network with a config update, a
- * revocation and a restart. Each rule is one test. A rule that cannot be tested is skipped with the reason.
+ * revocation and a restart. Each rule is one test. A rule that does not apply or cannot be tested is skipped with the reason.
  *
  * @example
  * conformance(plugin, { describe, it, backend: async () => ({ options: { url: await createDatabase() } }) })
