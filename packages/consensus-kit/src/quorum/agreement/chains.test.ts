@@ -205,3 +205,12 @@ it('an idle chain repeats nothing', () => {
   const count = (hasWork: boolean): number => -node.sent.length + (node.tick(hasWork).length + node.sent.length)
   expect([false, false, true].map(count)).toEqual([0, 0, 1])
 })
+
+it('a leader that was suspected of censorship is accepted again within the span', () => {
+  const node = new ScriptedConsenter()
+  node.core.suspect(1)
+  node.propose(A)
+  node.core.suspect(undefined)
+  node.propose(linkOn(undefined, 1))
+  expect([0, 1].map((round) => node.host.proposal(round) !== undefined)).toEqual([false, true])
+})

@@ -40,6 +40,7 @@ export class Span {
   private readonly orphans = new Set<HeldVote>()
   /** The consenters whose new proposals are refused, and who are not waited for. */
   private readonly distrusted = new Set<number>()
+  private censor: number | undefined
   private readonly accused = new Set<number>()
   /** The rounds whose proposal was invalid. That may be this node's own failure, so their leaders get another chance. */
   private readonly invalidRounds = new Set<number>()
@@ -216,9 +217,17 @@ export class Span {
     this.host.skip(ticks)
   }
 
-  /** Names a consenter that keeps leaving out a valid envelope. Its new proposals are refused. */
-  oppose(censor: number): void {
-    this.distrusted.add(censor)
+  /**
+   * Names a consenter that keeps leaving out a valid envelope, or none. Its new proposals are refused. The suspicion may be false, and a chain
+   * may need several leaders in a row, so there it does not last until the end of the span.
+   */
+  oppose(censor: number | undefined): void {
+    this.censor = censor
+    if (censor !== undefined && !this.context.setup.isChained) this.distrusted.add(censor)
+  }
+
+  private isDistrusted(consenter: number): boolean {
+    return consenter === this.censor || this.distrusted.has(consenter)
   }
 
   private get periodTicks(): number {
@@ -237,7 +246,7 @@ export class Span {
 
   private mustReportLeader(isSilent: boolean): boolean {
     const { round } = this
-    return this.failedRound < round && (isSilent || this.invalidRounds.has(round) || this.distrusted.has(this.leader))
+    return this.failedRound < round && (isSilent || this.invalidRounds.has(round) || this.isDistrusted(this.leader))
   }
 
   /** Returns whether the round gets one more tick. There is a bound, because a faulty leader can send its batch as slowly as it likes. */
@@ -274,7 +283,7 @@ export class Span {
       this.store.discard(vote)
       return
     }
-    const isRefused = signer !== this.context.self && this.distrusted.has(signer) && this.rules.isNew(vote)
+    const isRefused = signer !== this.context.self && this.isDistrusted(signer) && this.rules.isNew(vote)
     if (!isRefused) this.orphans.add(vote)
     this.learn(vote.links)
   }

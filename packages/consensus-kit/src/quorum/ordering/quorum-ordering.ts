@@ -351,9 +351,11 @@ export class QuorumOrdering implements OrderingService {
     if (this.state === 'serving') this.timer = this.clock.setTimer(this.timeouts.heartbeat, () => this.tick(), this.pool.size > 0)
   }
 
-  /** Opposes the consenter that proposed the tip, if it keeps leaving out envelopes. */
+  /** Opposes the consenter that proposed the tip, if it keeps leaving out envelopes. In a chain it is the leader, whose links may all be empty. */
   private watchIncumbent(replica: Replica): void {
-    const incumbent = proposerOf(this.host.tip.consenterMetadata) ?? this.config.consenters[0]!.id
+    const incumbent = this.plugin.isChained
+      ? replica.core.latest.leader
+      : (proposerOf(this.host.tip.consenterMetadata) ?? this.config.consenters[0]!.id)
     replica.core.suspect(this.exchange.monitor.isCensor(incumbent) ? incumbent : undefined)
   }
 
