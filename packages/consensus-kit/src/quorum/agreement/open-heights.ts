@@ -102,7 +102,7 @@ export class OpenHeights {
   /** Names a consenter that keeps leaving out a valid envelope, or none. This consenter opposes it in every span. */
   suspect(censor: number | undefined): void {
     this.censor = censor === this.context.self ? undefined : censor
-    this.latest.oppose(this.censor)
+    this.latest.watch.oppose(this.censor)
   }
 
   /** Continues after a new tip, which was sealed here or fetched from another node. */
@@ -162,7 +162,7 @@ export class OpenHeights {
     const records = this.records.filter((record) => record.height === height)
     this.records = this.records.filter((record) => record.height > height)
     const span = new Span({ ...this.context, height, previousProposer, records }, tip)
-    span.oppose(this.censor)
+    span.watch.oppose(this.censor)
     return span
   }
 }

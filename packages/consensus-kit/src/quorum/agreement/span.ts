@@ -1,8 +1,8 @@
 import { DECISION, PROPOSAL } from '../format/fields.ts'
 import { type Link, valueOfLink } from '../format/links.ts'
-import type { HeightMessage, Seal, VoteMessage } from '../format/messages.ts'
+import type { HeightMessage, VoteMessage } from '../format/messages.ts'
 import type { NamedBatch } from '../format/values.ts'
-import { MAX_EXTENSION_TIMEOUTS, RESENDS_PER_TIMEOUT } from '../limits.ts'
+import { RESENDS_PER_TIMEOUT } from '../limits.ts'
 import { BatchKeeper } from '../protocol/batch-keeper.ts'
 import { LinkTree, numberBefore } from '../protocol/link-tree.ts'
 import { OwnVotes } from '../protocol/own-votes.ts'
@@ -13,6 +13,7 @@ import { Repeater } from '../protocol/repeater.ts'
 import { isAncestry, VoteRules } from '../protocol/vote-rules.ts'
 import { type HeldVote, VoteStore } from '../protocol/vote-store.ts'
 import { Finality } from './finality.ts'
+import { LeaderWatch } from './leader-watch.ts'
 import type { DropReason, Opening, SpanContext, TickState, Validation } from './types.ts'
 
 /**
@@ -27,6 +28,7 @@ export class Span {
   readonly finality: Finality
   readonly store: VoteStore
   readonly repeater: Repeater
+  readonly watch: LeaderWatch
   readonly host: ProtocolHost
   private readonly context: SpanContext
   private readonly rules: VoteRules
@@ -38,16 +40,6 @@ export class Span {
   private readonly proposals = new Map<number, ChainProposal>()
   /** The proposals that wait for their ancestors. */
   private readonly orphans = new Set<HeldVote>()
-  /** The consenters whose new proposals are refused, and who are not waited for. */
-  private readonly distrusted = new Set<number>()
-  private censor: number | undefined
-  private readonly accused = new Set<number>()
-  /** The rounds whose proposal was invalid. That may be this node's own failure, so their leaders get another chance. */
-  private readonly invalidRounds = new Set<number>()
-  /** The last round whose leader was reported as failed. */
-  private failedRound = -1
-  /** The ticks of a round that did not count because its batch was on the way. */
-  private extension = { round: 0, ticks: 0 }
   private lastPassed: VoteWithProof | undefined
   private isCounting = false
   private ticksSinceRepeat = 0
@@ -60,6 +52,7 @@ export class Span {
   constructor(context: SpanContext, tip: number) {
     this.number = context.height
     this.context = context
+    this.watch = new LeaderWatch(context)
     this.rules = new VoteRules(context.setup.steps, context.committee)
     this.store = new VoteStore(context, () => this.round)
     this.links = new LinkTree(context, tip)
@@ -157,7 +150,10 @@ export class Span {
     }
     const seals = message.type === 'seal' ? this.finality.sealsOf(message.height)! : undefined
     const earlier = message.type === 'seal' ? seals!.get(from) : this.store.get(from, message.step, message.round)
-    if (earlier !== undefined) return this.accuse(from, { ...message, ...earlier } as typeof message, message)
+    if (earlier !== undefined) {
+      this.watch.accuse(from, { ...message, ...earlier } as typeof message, message)
+      return 'equivocation'
+    }
     if (message.type === 'seal') seals!.add(from, message)
     else this.accept(from, message)
     this.proceed()
@@ -179,7 +175,7 @@ export class Span {
   /** @param batch undefined if the candidate is invalid */
   validated({ round, link, from }: Validation, batch: NamedBatch | undefined): void {
     if (batch !== undefined) this.batches.add(link, batch)
-    if (round !== undefined && batch === undefined) this.invalidRounds.add(round)
+    if (round !== undefined && batch === undefined) this.watch.invalidRounds.add(round)
     else if (round !== undefined) this.deliver(this.store.get(from, PROPOSAL, round)!)
     this.adoptOrphans()
   }
@@ -197,17 +193,18 @@ export class Span {
   tick({ hasWork, isTransferring }: TickState, isLeaderSilent: boolean): void {
     if (this.finality.isSealing) this.sealingTicks++
     if (++this.ticksSinceRepeat >= this.periodTicks) this.repeat(hasWork)
-    if ((hasWork || this.protocol.replacesIdleLeader === true) && this.mustReportLeader(isLeaderSilent)) {
-      this.failedRound = this.round
+    const caresForLeader = hasWork || this.protocol.replacesIdleLeader === true
+    if (caresForLeader && this.watch.mustReport(this.round, this.leader, isLeaderSilent)) {
+      this.watch.reported(this.round)
       this.call(() => this.protocol.leaderFailed?.())
     }
-    if (hasWork && !(isTransferring && this.extend())) for (const task of this.host.dueTimers()) this.call(task)
+    if (hasWork && !(isTransferring && this.watch.extend(this.round))) for (const task of this.host.dueTimers()) this.call(task)
     this.finality.tick()
   }
 
   /** Returns, for each call of the protocol that time will cause if the leader stays audible, the ticks that can pass before it. */
   idleTicks(): number[] {
-    return [...this.host.timerTicks(), ...(this.mustReportLeader(false) ? [0] : [])]
+    return [...this.host.timerTicks(), ...(this.watch.mustReport(this.round, this.leader, false) ? [0] : [])]
   }
 
   /** Lets idle ticks pass at once. If they would have repeated messages, the next tick does. */
@@ -215,19 +212,6 @@ export class Span {
     this.ticksSinceRepeat += ticks
     if (this.finality.isSealing) this.sealingTicks += ticks
     this.host.skip(ticks)
-  }
-
-  /**
-   * Names a consenter that keeps leaving out a valid envelope, or none. Its new proposals are refused. The suspicion may be false, and a chain
-   * may need several leaders in a row, so there it does not last until the end of the span.
-   */
-  oppose(censor: number | undefined): void {
-    this.censor = censor
-    if (censor !== undefined && !this.context.setup.isChained) this.distrusted.add(censor)
-  }
-
-  private isDistrusted(consenter: number): boolean {
-    return consenter === this.censor || this.distrusted.has(consenter)
   }
 
   private get periodTicks(): number {
@@ -242,26 +226,6 @@ export class Span {
         `leaderOf(${round}) returns ${leader}, which is not among ${this.host.consenters.join(', ')}`,
       )
     return leader
-  }
-
-  private mustReportLeader(isSilent: boolean): boolean {
-    const { round } = this
-    return this.failedRound < round && (isSilent || this.invalidRounds.has(round) || this.isDistrusted(this.leader))
-  }
-
-  /** Returns whether the round gets one more tick. There is a bound, because a faulty leader can send its batch as slowly as it likes. */
-  private extend(): boolean {
-    if (this.extension.round !== this.round) this.extension = { round: this.round, ticks: 0 }
-    return this.extension.ticks++ < MAX_EXTENSION_TIMEOUTS * this.context.timeoutTicks
-  }
-
-  /** Reports proof that a consenter is faulty, once per span. A signature covers neither quotes nor ids, which would make a huge log line. */
-  private accuse(consenter: number, ...messages: (VoteMessage | Seal)[]): DropReason {
-    const evidence = messages.map((each) => (each.type === 'seal' ? each : { ...each, proof: [], ids: [] }))
-    if (!this.accused.has(consenter)) this.context.output.equivocations.push({ consenter, evidence })
-    this.accused.add(consenter)
-    this.distrusted.add(consenter)
-    return 'equivocation'
   }
 
   private accept(signer: number, message: VoteMessage): void {
@@ -283,7 +247,7 @@ export class Span {
       this.store.discard(vote)
       return
     }
-    const isRefused = signer !== this.context.self && this.isDistrusted(signer) && this.rules.isNew(vote)
+    const isRefused = signer !== this.context.self && this.watch.distrusts(signer) && this.rules.isNew(vote)
     if (!isRefused) this.orphans.add(vote)
     this.learn(vote.links)
   }
