@@ -98,7 +98,11 @@ export class RandomAdversary {
    */
   play(splits: boolean): void {
     this.regroup()
-    for (const rounds = this.seeksStall ? this.rng.int(1, 4) : this.rng.int(3, 7); this.round < rounds; this.round++) {
+    for (
+      const rounds = this.seeksStall ? this.rng.int(1, 4) : this.rng.int(3, this.cluster.isChained ? 10 : 7);
+      this.round < rounds;
+      this.round++
+    ) {
       if (splits && this.cluster.isFaulty(this.cluster.leaders.get(this.round)!)) {
         this.split()
         return
@@ -281,7 +285,9 @@ export class RandomAdversary {
       for (const each of late) for (const group of this.groups) this.tell(each, group, 0)
     } else if (this.forger.isRival(slot) && rng.chance(0.9)) {
       this.temper = CALM
-      this.outsiders = []
+      // A rival chain needs several rounds to overtake the one that the outsiders know.
+      if (this.cluster.isChained && this.outsiders.length > 0 && rng.chance(0.7)) this.exile = 6
+      else this.outsiders = []
     } else if (isLeak) this.leak(slot, rng.pick([[], ...this.groups]))
     if (this.secrets.has(slot) || (this.hiddenSteps.includes(slot[0]!.step) && rng.chance(0.8))) return
     for (const group of this.groups) {

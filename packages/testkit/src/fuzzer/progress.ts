@@ -1,6 +1,6 @@
 import type { DetachedConsenter, HeightMessage } from '@heddle/consensus-kit/quorum'
 import type { Proposals } from './proposals.ts'
-import { describeStuck } from './stuck.ts'
+import { describeStuck, keepsCertifying } from './stuck.ts'
 
 /** A protocol may need several correct leaders in a row, and may choose them at random, so this is far more than f + 1. */
 const MAX_ROUNDS = 100
@@ -11,6 +11,9 @@ const REPEATS = 4
 
 /** The rounds of a chain follow each other without a tick. After this many, one passes, so that the hosts can repair what was lost. */
 const ROUNDS_PER_TICK = 3
+
+const UNDECIDED =
+  'values keep getting certificates, but are not decided. The protocol may need more correct leaders in a row than it gets'
 
 interface Healing {
   readonly correct: ReadonlyMap<number, DetachedConsenter>
@@ -49,9 +52,12 @@ export function heal(
   /** The ticks since the last new vote or round, and those after which all timers that were running then have expired. */
   let [quietTicks, horizon] = [0, 0]
   let [ticks, quietSteps] = [0, 0]
-  const stalled = (why: string) => {
+  const stalled = (why: string, cause?: string) => {
     const states = [...correct].flatMap(([id, { lastBlock }]) => (lastBlock < goal ? describeStuck(id, correct) : []))
-    return { ticks, stall: `the correct consenters do not all get a block after the attack, ${why}: ${states.join('; ')}` }
+    return {
+      ticks,
+      stall: `the correct consenters do not all get a block after the attack, ${why}: ${cause ?? states.join('; ')}`,
+    }
   }
   for (const consenter of all) consenter.setPaused(false)
   for (; ; quietSteps++) {
@@ -65,7 +71,11 @@ export function heal(
       onReturn()
     }
     inTransit.splice(0, delivered)
-    if (isOver()) return isDone() ? { ticks } : stalled(`although ${MAX_ROUNDS} more rounds have passed`)
+    if (isDone()) return { ticks }
+    if (isOver()) {
+      const why = `although ${MAX_ROUNDS} more rounds have passed`
+      return keepsCertifying(all, lastRound - MAX_ROUNDS) ? stalled(why, UNDECIDED) : stalled(why)
+    }
     const timers = all.flatMap((consenter) => consenter.idleTicks())
     if (quietSteps === 0) [quietTicks, horizon] = [0, Math.max(0, ...timers)]
     // While a long timer is still running beside a short one, nothing is known.

@@ -24,13 +24,21 @@ export function describeStuck(id: number, correct: ReadonlyMap<number, DetachedC
     ...missing.map((value) => `the batch of ${value}`),
     ...short.map((votes) => {
       const absent = consenters.filter((each) => !votes.some(({ signer }) => signer === each))
-      return `${nameOf(votes)} from ${quorum - votes.length} of the consenters ${absent.join(', ')}`
+      return `${nameOf(votes)} (${quorum - votes.length} more needed; none came from ${absent.join(', ')})`
     }),
     ...(current.some(([vote]) => vote!.step === 'proposal') ? [] : [`the proposal of ${leader}`]),
   ]
-  return `${id} is in round ${round}${lacks.length > 0 ? `, and lacks ${lacks.slice(0, MAX_LACKS).join(' and ')}` : ''}`
+  return `${id} is in round ${round}${lacks.length > 0 ? `, and lacks ${lacks.slice(0, MAX_LACKS).join(', and ')}` : ''}`
 }
 
 function nameOf([vote]: readonly Vote[]): string {
   return `${vote!.step}(round ${vote!.round}, ${vote!.value ?? 'nil'})`
+}
+
+/** Returns whether values got certificates in many of the rounds after `since`, so that no lack of votes explains a stall. */
+export function keepsCertifying(correct: Iterable<DetachedConsenter>, since: number): boolean {
+  const all = [...correct]
+  const certificates = all.flatMap((each) => each.tallies().filter(({ length }) => length >= each.quorum))
+  const rounds = certificates.flatMap(([vote]) => (vote!.value !== undefined && vote!.round > since ? vote!.round : []))
+  return new Set(rounds).size > (Math.max(...all.map(({ round }) => round)) - since) / 4
 }

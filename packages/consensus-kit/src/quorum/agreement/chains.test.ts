@@ -214,3 +214,13 @@ it('a leader that was suspected of censorship is accepted again within the span'
   node.propose(linkOn(undefined, 1))
   expect([0, 1].map((round) => node.host.proposal(round) !== undefined)).toEqual([false, true])
 })
+
+it('nobody waits for a restored leader until the span in which it votes again', () => {
+  const failures = [1, 2].map((floor) => {
+    const node = new ScriptedConsenter()
+    node.core.abstains(1, floor)
+    node.tick()
+    return node.received
+  })
+  expect(failures).toEqual([[], ['leader failed']])
+})

@@ -33,6 +33,8 @@ export class OpenHeights {
   private records: readonly VoteRecord[]
   /** Ticks since the last message from each other consenter. */
   private readonly silence = new Map<number, number>()
+  /** By consenter, the height below which it has said that it joins no span. */
+  private readonly floors = new Map<number, number>()
   private censor: number | undefined
 
   constructor({ tip, records, ...rest }: OpenHeightsOptions) {
@@ -92,10 +94,16 @@ export class OpenHeights {
     if (this.silence.has(from)) this.silence.set(from, Number.POSITIVE_INFINITY)
   }
 
+  /** Records that a consenter runs but does not vote yet, so that nobody waits a timeout for each of its turns. */
+  abstains(from: number, floor: number): void {
+    this.floors.set(from, floor)
+  }
+
   /** Advances time by one tick. */
   tick(state: TickState): void {
     for (const [id, ticks] of this.silence) this.silence.set(id, ticks + 1)
-    this.first.tick(state, !this.isReachable(this.first.leader))
+    const { leader, number } = this.first
+    this.first.tick(state, !this.isReachable(leader) || (this.floors.get(leader) ?? 0) > number)
     this.overlap()
   }
 

@@ -54,7 +54,7 @@ export class ScriptedConsenter {
         if (step.startsWith('wake')) this.task?.()
         else this.received.push(`${step} r${round}`)
       }
-      return { leaderOf: () => 1, start() {}, receive }
+      return { leaderOf: () => 1, start() {}, receive, leaderFailed: () => void this.received.push('leader failed') }
     }
     const setup = {
       steps: ['yes', ...Array.from({ length: 99 }, (_, i) => `wake${i}`)],

@@ -35,6 +35,7 @@ const messages = fc.oneof(
     seal: { height: number, value, nonce: bytes, signature: bytes },
     heartbeat: { height: number },
     leave: {},
+    abstain: { floor: number },
     have: { ids, isOwn: fc.boolean() },
     'piece-request': { requests: fc.array(fc.record({ id, offset: number, length: number })) },
     pieces: { pieces: fc.array(fc.record({ id, offset: number, bytes })) },

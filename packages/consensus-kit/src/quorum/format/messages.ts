@@ -85,13 +85,15 @@ export type EnvelopeMessage =
 
 /**
  * A message between the orderers of a plugin on `orderingFromQuorum`. All but the votes are the host's own. A `heartbeat` has the number of
- * blocks that its sender can serve, and `leave` says that the sender is stopping.
+ * blocks that its sender can serve, and `leave` says that the sender is stopping. Under a chained protocol, a restored consenter says with
+ * `abstain` that it votes in no span that begins below `floor`.
  */
 export type QuorumMessage =
   | HeightMessage
   | EnvelopeMessage
   | { readonly type: 'heartbeat'; readonly height: number }
   | { readonly type: 'leave' }
+  | { readonly type: 'abstain'; readonly floor: number }
 
 /** The chain and the configuration to which a message belongs. */
 export interface MessageScope {
@@ -115,6 +117,7 @@ const CODES = {
   'proposal-request': 21,
   'batch-request': 22,
   batch: 23,
+  abstain: 24,
 } as const satisfies Record<QuorumMessage['type'], number>
 const TYPES = new Map(Object.entries(CODES).map(([type, code]) => [code as number, type as QuorumMessage['type']]))
 /** This bit of the code says that links follow the body. Only chained protocols set it. */
@@ -167,6 +170,8 @@ function writeBody(writer: ByteWriter, body: QuorumMessage): ByteWriter {
     case 'heartbeat':
     case 'leave':
       return writer
+    case 'abstain':
+      return writer.varint(body.floor)
     case 'have':
       writer.u8(Number(body.isOwn))
       return writeIds(body.ids)
@@ -194,6 +199,7 @@ function readBody(type: QuorumMessage['type'], reader: ByteReader, maxEnvelopes:
   const list = <T>(read: () => T): T[] => readList(reader, MAX_IDS_PER_MESSAGE, read)
   const signature = (): Uint8Array => readSignature(reader, maxSignature)
   if (type === 'leave') return { type }
+  if (type === 'abstain') return { type, floor: reader.varint() }
   if (type === 'have') return { type, isOwn: readFlag(reader), ids: list(readId) }
   if (type === 'piece-request')
     return { type, requests: list(() => ({ id: readId(), offset: reader.varint(), length: reader.varint() })) }

@@ -186,6 +186,7 @@ export class ClusterLink {
     if (replica === undefined) return 'not-voting'
     if (sender === replica.self) return 'own-key'
     if (message.type === 'leave') replica.core.left(sender)
+    else if (message.type === 'abstain') replica.core.abstains(sender, message.floor)
     else exchange(sender, message)
     return undefined
   }

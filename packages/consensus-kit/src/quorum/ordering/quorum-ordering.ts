@@ -335,6 +335,7 @@ export class QuorumOrdering implements OrderingService {
       const { roundTimeout, heartbeat } = this.timeouts
       const ticks = Math.ceil(roundTimeout / heartbeat / RESENDS_PER_TIMEOUT)
       this.link.sendHeartbeats(ticks, replica === undefined || this.notReadyReason !== undefined)
+      if (this.plugin.isChained && this.standing.hasLostState) this.link.send({ type: 'abstain', floor: this.log!.firstHeight })
       const { exchange } = this
       this.fetcher.check(replica !== undefined, exchange.isReceiving ? MAX_EXTENSION_TIMEOUTS * roundTimeout : 0)
       exchange.tick()

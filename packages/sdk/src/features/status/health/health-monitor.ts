@@ -43,6 +43,10 @@ const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly m
   certificate_expired: { afterMs: 0, message: 'certificate has expired or is not valid yet; check the clock, and renew it' },
 }
 
+const IN_MAINTENANCE = 'send no blocks in maintenance mode'
+/** Every migration cuts the peers off for a while, which is no error. */
+const MIGRATION_GRACE_MS = 60_000
+
 interface OpenProblem {
   readonly problem: HealthProblem
   /** Monotonic times. */
@@ -174,7 +178,7 @@ export class HealthMonitor {
       // In maintenance mode the orderers refuse peers, which the probe cannot tell from an outage.
       const maintenance = status?.findings.find(({ kind }) => kind === 'maintenance')
       if (maintenance === undefined) return `no orderer of channel ${channel} responds`
-      return `the orderers of channel ${channel} send no blocks in maintenance mode; ${maintenance.remedy}`
+      return `the orderers of channel ${channel} ${IN_MAINTENANCE}; ${maintenance.remedy}`
     }
     return this.deps
       .peerChannels()
@@ -190,7 +194,8 @@ export class HealthMonitor {
     const { kind, node, channel, reason } = problem
     const logged = LOGGED[kind]
     if (logged === undefined) return
-    if (now < (open.loggedAt === undefined ? open.since + logged.afterMs : open.loggedAt + PROBLEM_REMINDER_MS)) return
+    const afterMs = reason.includes(IN_MAINTENANCE) ? MIGRATION_GRACE_MS : logged.afterMs
+    if (now < (open.loggedAt === undefined ? open.since + afterMs : open.loggedAt + PROBLEM_REMINDER_MS)) return
     open.loggedAt = now
     this.deps.logger.error({ node, channel, problem: kind, reason }, logged.message)
   }
