@@ -103,11 +103,9 @@ export class Span {
   /** The values whose links or batches this consenter needs: to store a block, to propose, to vote, or to tell the protocol of a chain. */
   get missing(): Value[] {
     const { finality, host, orphans, store, links } = this
-    const { committee, setup } = this.context
     const current = [...orphans].filter(({ round }) => round >= this.round - 1).map(({ value }) => value!)
     const wanted = [...finality.wanted, ...(finality.isComplete ? [] : host.wanted), ...current]
-    const backed = setup.isChained ? store.tallies().filter(({ length }) => length > committee.faults) : []
-    const unknown = backed.map(([vote]) => vote!.value && links.unknownIn(vote!.value))
+    const unknown = this.context.setup.isChained ? [...store.backed].map((value) => links.unknownIn(value)) : []
     return [...new Set([...wanted.map((value) => this.batches.missingIn(value)), ...unknown])].filter(
       (each) => each !== undefined,
     )

@@ -27,7 +27,7 @@ export class Repeater {
 
   /** The most repetitions before every round has had its turn. */
   get passLength(): number {
-    return 1 + Math.ceil(this.deps.store.rounds().length / OLDER_ROUNDS_PER_RESEND)
+    return 1 + Math.ceil(this.deps.store.rounds.length / OLDER_ROUNDS_PER_RESEND)
   }
 
   /** @param isUrgent whether a block is awaited. Otherwise only the last two rounds are repeated. */
@@ -41,7 +41,7 @@ export class Repeater {
   }
 
   private nextRounds(current: number): number[] {
-    const all = this.deps.store.rounds().filter((round) => round < current)
+    const all = this.deps.store.rounds.filter((round) => round < current)
     const rest = all.filter((round) => round < this.cursor)
     const next = (rest.length > 0 ? rest : all).slice(-OLDER_ROUNDS_PER_RESEND).reverse()
     this.cursor = next.at(-1) ?? this.cursor

@@ -52,6 +52,10 @@ class Progress {
  * still learns where the others are.
  */
 export class VoteStore {
+  /** The rounds that have a counted vote, in ascending order. */
+  readonly rounds: number[] = []
+  /** The values for which a correct consenter has voted, because more than f have in one step. */
+  readonly backed = new Set<Value>()
   private readonly committee: Committee
   private readonly self: number
   private readonly currentRound: () => number
@@ -63,6 +67,7 @@ export class VoteStore {
   private readonly waiting = new Map<number, HeldVote[]>()
   /** It includes the votes that are not counted yet: by step, and under undefined for any step. */
   private readonly reached = new Map<string | undefined, Progress>()
+  private readonly roundsWithValue = new Set<number>()
   /** The highest round that f + 1 consenters have reached. */
   private supportedRound = 0
 
@@ -88,7 +93,7 @@ export class VoteStore {
   }
 
   hasVoteForValue(round: number): boolean {
-    return this.held.values().some((vote) => vote.round === round && vote.value !== undefined)
+    return this.roundsWithValue.has(round)
   }
 
   /**
@@ -121,6 +126,7 @@ export class VoteStore {
       const [vote] = votes.splice(at, 1) as [HeldVote]
       if (votes.length === 0) this.waiting.delete(signer)
       this.held.set(`${signer} ${slotOf(vote.step, vote.round)}`, vote)
+      if (vote.value !== undefined) this.roundsWithValue.add(vote.round)
       const { proof, ids: _, links: __, ...own } = vote
       const quoted = proof.filter((each) => this.insert(each))
       this.insert(own)
@@ -155,12 +161,6 @@ export class VoteStore {
     return [...this.ballots.values()].flatMap(({ byValue }) => byValue.get(value)?.values().next().value ?? [])
   }
 
-  /** Returns the rounds that have a counted vote, in ascending order. */
-  rounds(): number[] {
-    const rounds = this.ballots.values().map(({ first }) => first.values().next().value!.round)
-    return [...new Set(rounds)].sort((a, b) => a - b)
-  }
-
   /** Drops a counted proposal with its ids. The votes that it quotes stay counted. */
   discard({ signer, step, round }: HeldVote): void {
     this.held.delete(`${signer} ${slotOf(step, round)}`)
@@ -174,6 +174,9 @@ export class VoteStore {
     this.ballots.set(key, ballot)
     ballot.byValue.set(vote.value, like.set(vote.signer, Object.freeze(vote)))
     if (!ballot.first.has(vote.signer)) ballot.first.set(vote.signer, vote)
+    if (vote.value !== undefined && like.size > this.committee.faults) this.backed.add(vote.value)
+    const before = this.rounds.findLastIndex((round) => round <= vote.round)
+    if (this.rounds[before] !== vote.round) this.rounds.splice(before + 1, 0, vote.round)
     return true
   }
 }
