@@ -8,6 +8,11 @@ export const MAX_CONSENTERS = 256
  * new instance waits for the previous one's finality, which costs about one round. A restored consenter sits out up to this many more blocks.
  */
 export const CHAINED_SPAN_BLOCKS = 16
+/**
+ * After this many empty links in a row, a leader proposes the next one only with a repetition, and only while a block is awaited. A protocol
+ * that gets certificates but no decision would otherwise fill the vote log at the speed of the network.
+ */
+export const PROMPT_EMPTY_LINKS = 8
 /** Bounds the links in the answer to a request for a value. */
 export const MAX_LINKS_PER_MESSAGE = 64
 

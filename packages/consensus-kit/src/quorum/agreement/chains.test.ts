@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { VoteMessage } from '../format/messages.ts'
 import { decodeRecords, encodeRecord } from '../format/records.ts'
-import { CHAINED_SPAN_BLOCKS } from '../limits.ts'
+import { CHAINED_SPAN_BLOCKS, PROMPT_EMPTY_LINKS } from '../limits.ts'
 import type { ChainHost } from '../protocol/ports.ts'
 import { blockOf, linkOn, type Named, ScriptedConsenter } from './scripted-consenter.fixture.ts'
 
@@ -163,6 +163,14 @@ describe('a leader', () => {
 
   it('is offered the next height, with the batches that it must not repeat', () => {
     expect(extending(0, false).core.latest.opening).toMatchObject({ height: 2, after: [{ ids: ['id'] }], followsFailure: false })
+  })
+
+  it('slows down if empty links bring no decision, and stops when no envelope waits', () => {
+    const node = extending(0, true)
+    for (let round = 1; round <= PROMPT_EMPTY_LINKS; round++)
+      node.act((host) => [host.enterRound(round + 1), host.propose({ parent: host.proposal(round)!.value })])
+    const after = (hasWork: boolean) => [node.tick(hasWork), lastProposal(node)!.round][1]
+    expect([false, true].map(after)).toEqual([PROMPT_EMPTY_LINKS, PROMPT_EMPTY_LINKS + 1])
   })
 
   it.each([

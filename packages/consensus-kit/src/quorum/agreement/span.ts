@@ -2,7 +2,7 @@ import { DECISION, PROPOSAL } from '../format/fields.ts'
 import { type Link, valueOfLink } from '../format/links.ts'
 import type { HeightMessage, VoteMessage } from '../format/messages.ts'
 import type { NamedBatch } from '../format/values.ts'
-import { RESENDS_PER_TIMEOUT } from '../limits.ts'
+import { PROMPT_EMPTY_LINKS, RESENDS_PER_TIMEOUT } from '../limits.ts'
 import { BatchKeeper } from '../protocol/batch-keeper.ts'
 import { LinkTree, numberBefore } from '../protocol/link-tree.ts'
 import { OwnVotes } from '../protocol/own-votes.ts'
@@ -47,6 +47,7 @@ export class Span {
   private sealingTicks = 0
   /** Whether a block has joined the chain since the last repetition. */
   private hasAdvanced = false
+  private isEmptyLinkDue = false
 
   /** @param tip the number of the last block in the chain */
   constructor(context: SpanContext, tip: number) {
@@ -94,10 +95,11 @@ export class Span {
     // A chain that begins now could never be final beside one that is.
     if (parent === undefined && (this.finality.final !== undefined || this.finality.isSealing)) return undefined
     const after = parent === undefined ? [] : this.batches.pendingIn(parent)
-    const parentRound = (parent && this.links.get(parent)?.round) ?? -1
+    const { round: parentRound = -1, emptyLinks = 0 } = (parent && this.links.get(parent)) ?? {}
     if (after === undefined || parentRound >= this.round) return undefined
     const height = this.links.base + after.length + 1
-    return { height, after, parent, followsFailure: this.round > parentRound + 1 }
+    const needsLink = after.length > 0 && (emptyLinks < PROMPT_EMPTY_LINKS || this.isEmptyLinkDue)
+    return { height, after, needsLink, parent, followsFailure: this.round > parentRound + 1 }
   }
 
   /** The values whose links or batches this consenter needs: to store a block, to propose, to vote, or to tell the protocol of a chain. */
@@ -166,6 +168,7 @@ export class Span {
     const value = setup.isChained ? valueOfLink(link) : block!.value
     if (setup.isChained) this.links.add([link])
     if (block !== undefined) this.batches.add(value, block.batch)
+    this.isEmptyLinkDue = false
     this.host.pending = { vote: { ...this.host.pending!.vote, value }, parent }
     this.proceed()
   }
@@ -298,7 +301,7 @@ export class Span {
     if (pending?.vote.value !== undefined && this.batches.pendingIn(pending.vote.value) !== undefined) {
       this.host.pending = undefined
       this.own.cast(pending.vote)
-    } else if (this.isClosed && this.nextLink?.after.length) this.propose()
+    } else if (this.isClosed && this.nextLink?.needsLink) this.propose()
     if (this.isCounting) return
     this.isCounting = true
     for (let next = this.store.countNext(); next !== undefined; next = this.store.countNext())
@@ -319,6 +322,8 @@ export class Span {
       if (this.sealingTicks >= this.periodTicks) this.host.passOnDecision()
     }
     this.batches.nextPeriod(this.missing)
+    this.isEmptyLinkDue = isUrgent && this.host.pending !== undefined
+    this.proceed()
   }
 }
 

@@ -44,8 +44,10 @@ export interface Validation extends Candidate {
 /** The place of the block that a leader may now propose. */
 export interface Opening {
   readonly height: number
-  /** The batches between the chain and that block. While there are any, a leader without envelopes proposes an empty link. */
+  /** The batches between the chain and that block. */
   readonly after: readonly NamedBatch[]
+  /** Whether those need another round now, so that a leader without envelopes proposes an empty link. */
+  readonly needsLink: boolean
   readonly parent: Value | undefined
   /** Whether a round has failed since the parent. */
   readonly followsFailure: boolean

@@ -63,7 +63,7 @@ export class Proposer {
     const { pool, clock } = this.deps
     const oldest = pool.queue.oldest?.entry
     // Blocks that are not final yet need further rounds, whether or not more envelopes come.
-    if (this.state !== 'checking' && this.opening?.after.length) this.start()
+    if (this.state !== 'checking' && this.opening?.needsLink) this.start()
     else if (oldest === undefined || !this.mayPropose) return
     // The pacer counts only from now, but these envelopes may have waited for the previous block.
     else if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= this.pacer.maxDelay) this.start()
@@ -119,7 +119,7 @@ export class Proposer {
     const selection = hasFailed
       ? undefined
       : selectBatch(pool, host.cutter(), this.window.size, followsFailure, followsConfig, after)
-    if (selection === undefined && after.length > 0) {
+    if (selection === undefined && opening.needsLink) {
       replica.proposeEmptyLink()
       return 'ready'
     }

@@ -14,6 +14,8 @@ export interface Branch extends Link {
   readonly origin: number
   /** Whether it ends with a config block or with the span's last block, so that only empty links can follow. */
   readonly isClosed: boolean
+  /** The number of empty links with which it ends. */
+  readonly emptyLinks: number
 }
 
 /** The values of one span, with their parents. In a protocol for one block, each value is a link without a parent, and is its own block. */
@@ -105,7 +107,8 @@ export class LinkTree {
   private attach(value: Value, link: Link, previous: Branch | undefined): Branch {
     const isClosed = link.number === this.last || previous?.isClosed === true || fromValue(value).isConfig
     const origin = previous?.origin ?? numberBefore(link)
-    return { ...link, value, previous, previousBlock: previous && lastBlockOf(previous), origin, isClosed }
+    const emptyLinks = link.block === undefined ? (previous?.emptyLinks ?? 0) + 1 : 0
+    return { ...link, value, emptyLinks, previous, previousBlock: previous && lastBlockOf(previous), origin, isClosed }
   }
 }
 
