@@ -27,7 +27,13 @@ async function committees(): Promise<Record<string, string>> {
     label,
     use: join(root, `examples/byzantine-ordering/dist/${label}.js`),
   }))
-  const results = await compare({ plugins: ['bft', ...examples], scenarios: ['three-continents'], nodes: [4, 31, 100], seeds: 1 })
+  const results = await compare({
+    plugins: ['bft', ...examples],
+    scenarios: ['three-continents'],
+    nodes: [4, 31, 100],
+    seeds: 1,
+    timeout: 600_000,
+  })
   return { committees: sectionsOf(results).growth! }
 }
 

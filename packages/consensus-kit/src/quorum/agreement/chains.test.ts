@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
+import { blockOf, linkOn, type Named, ScriptedConsenter } from '../../../test/scripted-consenter.fixture.ts'
 import type { VoteMessage } from '../format/messages.ts'
 import { decodeRecords, encodeRecord } from '../format/records.ts'
 import { CHAINED_SPAN_BLOCKS, PROMPT_EMPTY_LINKS } from '../limits.ts'
 import type { ChainHost } from '../protocol/ports.ts'
-import { blockOf, linkOn, type Named, ScriptedConsenter } from './scripted-consenter.fixture.ts'
 
 const A = linkOn(undefined, 0)
 const B = linkOn(A, 1)

@@ -1,8 +1,8 @@
 // Searches the small worlds in which a consenter loses its votes. The recovery rule has given it the chain of a correct witness; these worlds
 // add what that rule does not see: the spans in which the consenter had voted, with their rounds, locks and pending blocks.
 import { expect, it } from 'vitest'
+import { blockOf, linkOn, type Named, ScriptedConsenter } from '../../../test/scripted-consenter.fixture.ts'
 import { CHAINED_SPAN_BLOCKS } from '../limits.ts'
-import { blockOf, linkOn, type Named, ScriptedConsenter } from './scripted-consenter.fixture.ts'
 import { firstOfSpan, firstVotedHeight, floorAfterLoss, lastOfSpan, mayVote } from './span-bounds.ts'
 
 /** Whoever seals a block has synced the one two heights before, so a witness lacks at most this many of a consenter's blocks. */

@@ -1,12 +1,12 @@
 import { seededRandom, silentLogger } from '@heddle/api/utilities'
-import { type Link, valueOfLink } from '../format/links.ts'
-import { type HeightMessage, UNSIGNED, type VoteMessage } from '../format/messages.ts'
-import type { VoteRecord } from '../format/records.ts'
-import { fromValue, toValue } from '../format/values.ts'
-import type { ChainHost, Value } from '../protocol/ports.ts'
-import { Committee } from './committee.ts'
-import { OpenHeights } from './open-heights.ts'
-import type { Validation } from './types.ts'
+import { Committee } from '../src/quorum/agreement/committee.ts'
+import { OpenHeights } from '../src/quorum/agreement/open-heights.ts'
+import type { Validation } from '../src/quorum/agreement/types.ts'
+import { type Link, valueOfLink } from '../src/quorum/format/links.ts'
+import { type HeightMessage, UNSIGNED, type VoteMessage } from '../src/quorum/format/messages.ts'
+import type { VoteRecord } from '../src/quorum/format/records.ts'
+import { fromValue, toValue } from '../src/quorum/format/values.ts'
+import type { ChainHost, Value } from '../src/quorum/protocol/ports.ts'
 
 const IDS = ['id']
 
