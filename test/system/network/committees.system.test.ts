@@ -42,8 +42,8 @@ describe.each(['simplex', 'jolteon'])('four orderers on the chained %s', (name) 
   })
 })
 
-// It takes about 3 GB of memory.
-describe.runIf(isFull)('sixteen BFT orderers', () => {
+// Its processes need several GB of memory, and saturate two cores.
+describe.runIf(isFull)('sixteen BFT orderers (only with --full)', () => {
   let leader: string
   campaign({
     layout: { ordering: '@heddle/consensus-bft', orderers: 16, organizations: ['Org1'] },
