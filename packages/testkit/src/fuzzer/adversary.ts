@@ -330,7 +330,9 @@ export class RandomAdversary {
 
   /** Lets a group hear a quorum of a slot that is no certificate. A protocol may wait for that before it starts a timer. */
   private tellInconclusively(slot: Slot, group: Group): void {
-    const senders = [...group, ...this.rng.pick(this.groups.filter((each) => each !== group))]
+    // A split may leave all consenters in one group.
+    const others = this.groups.filter((each) => each !== group)
+    const senders = others.length === 0 ? group : [...group, ...this.rng.pick(others)]
     const nil = this.cluster.setup.faulty.map((signer) => ({ ...statementOf(slot[0]!), signer, value: undefined, proof: [] }))
     if (slot.length > 1 && slot[0]!.step !== 'decision')
       this.show([...slot.filter(({ signer }) => senders.includes(signer)), ...nil], group)
