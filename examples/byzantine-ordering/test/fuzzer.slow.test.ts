@@ -19,6 +19,7 @@ const HALTING: Readonly<Record<string, string>> = {
   'Tendermint counts prevotes without comparing their values': 'leader-proposes',
 }
 const DEEP = 'Jolteon votes after its timeout'
+const DEEP_CHAINED = 'Jolteon counts one report too few'
 
 describe.each(Object.entries(plantedBugs))('if %s', (bug, plugin) => {
   it.for(isFull && bug !== DEEP ? [4, 7] : [4])(
@@ -38,7 +39,8 @@ describe.each(Object.entries(plantedBugs))('if %s', (bug, plugin) => {
 it.for(Object.entries(chainedBugs))(
   'if chained %s, the fuzzer finds that, and replays it',
   OPTIONS,
-  async ([bug, change], { annotate }) => {
+  async ([bug, change], { annotate, skip }) => {
+    skip(bug === DEEP_CHAINED && !isFull, 'it takes thousands of schedules, so it needs --full')
     const plugin = await pluginWith(change)
     const isStall = bug.includes('does not pass on')
     const { violations, schedules, seconds } = await fuzzProtocol(plugin, { schedules: isStall ? 200 : 200_000 })
