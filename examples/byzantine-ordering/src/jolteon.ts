@@ -4,11 +4,11 @@ import { definePlugin } from '@heddle/consensus-kit'
 import type { BftOptions, Certificate, ChainHost, ChainProposal, QuorumProtocol, Vote } from '@heddle/consensus-kit/quorum'
 import { bftMetadata, bftOptionsSchema, orderingFromQuorum } from '@heddle/consensus-kit/quorum'
 
-export const STEPS = ['vote', 'timeout'] as const
+const STEPS = ['vote', 'timeout'] as const
 type Step = (typeof STEPS)[number]
 
 /** The saved state is the highest certificate that this consenter has seen. */
-export function jolteon(host: ChainHost<Step, Certificate<Step>>): QuorumProtocol<Step> {
+function jolteon(host: ChainHost<Step, Certificate<Step>>): QuorumProtocol<Step> {
   const leaderOf = (round: number): number => host.consenters[(host.height + round) % host.consenters.length]!
   let high = host.state
   let timeouts = 0

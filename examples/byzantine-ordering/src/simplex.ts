@@ -4,11 +4,11 @@ import { definePlugin } from '@heddle/consensus-kit'
 import type { BftOptions, Certificate, ChainHost, ChainProposal, QuorumProtocol } from '@heddle/consensus-kit/quorum'
 import { bftMetadata, bftOptionsSchema, orderingFromQuorum } from '@heddle/consensus-kit/quorum'
 
-export const STEPS = ['notarize', 'nullify', 'finalize'] as const
+const STEPS = ['notarize', 'nullify', 'finalize'] as const
 type Step = (typeof STEPS)[number]
 
 /** The saved state is the certificate by which this consenter has entered its round. */
-export function simplex(host: ChainHost<Step, Certificate<Step>>): QuorumProtocol<Step> {
+function simplex(host: ChainHost<Step, Certificate<Step>>): QuorumProtocol<Step> {
   const leaderOf = (round: number): number => host.consenters[(host.height + round) % host.consenters.length]!
   const notarized = (round: number) => host.certificate('notarize', round)
   const nullified = (round: number) => host.certificate('nullify', round)

@@ -27,7 +27,7 @@ export async function pluginWith([protocol, find, replace]: Bug) {
   if (source.split(find).length !== 2) throw new Error(`${protocol}.ts must have ${find} once`)
   // A module from a data: URL cannot import packages, and only the plugin around a protocol needs any.
   const code = stripTypeScriptTypes(source.replace(find, replace).replace(/^import [^']*'.*'$|^export default [\s\S]*/gm, ''))
-  const module = await import(`data:text/javascript,${encodeURIComponent(code)}`)
+  const module = await import(`data:text/javascript,${encodeURIComponent(`${code}\nexport { STEPS, ${protocol} }`)}`)
   const options: ChainedOrderingOptions = { chained: true, steps: module.STEPS, join: module[protocol] }
   const capabilities = { faultModel: 'byzantine', simulable: true, nodes: { min: 4 } } as const
   return definePlugin<'ordering'>({

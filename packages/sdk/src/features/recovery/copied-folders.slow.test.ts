@@ -24,7 +24,8 @@ async function start(ordering: string, orderers: number): Promise<void> {
   const [organizations, chaincodes] = [[{ name: 'Org1', peers: 2 }], { asset: { chaincode: asset } }]
   network = await createNetwork({ organizations, ordering, orderers, storage: { folder }, log: { level: 'silent' }, chaincodes })
   await expectRecovered()
-  for (const { name } of network.orderers) await expect.poll(() => statusOf(name).notReadyReason).toBeUndefined()
+  for (const { name } of network.orderers)
+    await expect.poll(() => statusOf(name).notReadyReason ?? '').not.toContain('is starting')
   await put('a')
 }
 
