@@ -1,4 +1,5 @@
 import { type Link, quorumWire, type Value, type Vote } from '@heddle/consensus-kit/quorum'
+import { toleratedFaults } from '../simulator/byzantine/plan.ts'
 
 /** A vote without its signature. */
 export type Statement = Omit<Vote, 'signature'>
@@ -84,7 +85,7 @@ export function checkSchedule({ height, consenters, faulty, actions }: Schedule,
     throw new RangeError('the replay is not a schedule; the fuzzer saves one for each failure')
   if (
     faulty.length < 1 ||
-    faulty.length * consentersPerFault >= consenters.length ||
+    faulty.length > toleratedFaults(consenters.length, consentersPerFault) ||
     !faulty.every((id) => consenters.includes(id))
   )
     throw new RangeError(`a schedule must have at least one faulty consenter, and fewer than one in ${consentersPerFault}`)

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuorumConsenter } from '@heddle/consensus-kit/quorum'
+import { toleratedFaults } from '../simulator/byzantine/plan.ts'
 import type { Diagram } from '../simulator/diagram/diagram.ts'
 import { Rng } from '../simulator/rng.ts'
 import { turn } from '../wait.ts'
@@ -134,7 +135,7 @@ function setupOf(
   return {
     height: rng.int(1, isChained ? MAX_CHAINED_HEIGHT : 2 * size),
     consenters,
-    faulty: rng.shuffle(consenters).slice(0, Math.floor((size - 1) / consentersPerFault)),
+    faulty: rng.shuffle(consenters).slice(0, toleratedFaults(size, consentersPerFault)),
     previousProposer: rng.pick([undefined, ...consenters]),
     seed: `${seed}/${number}`,
   }

@@ -94,7 +94,7 @@ export class OpenHeights {
     if (this.silence.has(from)) this.silence.set(from, Number.POSITIVE_INFINITY)
   }
 
-  /** Records that a consenter runs but does not vote yet, so that nobody waits a timeout for each of its turns. */
+  /** Records that a consenter runs but does not vote yet, so that this one does not wait for a timeout in each of its turns. */
   abstains(from: number, floor: number): void {
     this.floors.set(from, floor)
   }

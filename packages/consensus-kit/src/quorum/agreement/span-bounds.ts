@@ -14,7 +14,7 @@ export function lastOfSpan(first: number, isChained: boolean): number {
   return isChained ? Math.ceil(first / CHAINED_SPAN_BLOCKS) * CHAINED_SPAN_BLOCKS : first
 }
 
-/** Returns where the first span begins that begins at a height or later, unless a config block comes first. */
+/** Returns the lowest height, at or after `height`, at which a span begins. A config block can make one begin sooner. */
 export function firstVotedHeight(height: number, isChained: boolean): number {
   return lastOfSpan(height - 1, isChained) + 1
 }

@@ -36,8 +36,8 @@ export class ClusterLink {
   private lastOpen = ''
   private roster: { readonly sequence: number; readonly nodes: ReadonlyMap<number, string | undefined> } | undefined
   /** The nodes that get the next heartbeats. */
-  private unbeaten: (string | undefined)[] = []
-  private beatsPerTick = 0
+  private heartbeatQueue: (string | undefined)[] = []
+  private heartbeatsPerTick = 0
 
   constructor(deps: ClusterLinkDeps) {
     this.deps = deps
@@ -83,13 +83,13 @@ export class ClusterLink {
    * @param toAllOrderers includes those that are not consenters, because this node's configuration may be outdated
    */
   sendHeartbeats(ticks: number, toAllOrderers: boolean): void {
-    if (this.unbeaten.length === 0) {
+    if (this.heartbeatQueue.length === 0) {
       this.roster = undefined
       const consenters = [...this.nodes.values()]
-      this.unbeaten = toAllOrderers ? [...new Set([...consenters, ...this.deps.host.members])] : consenters
-      this.beatsPerTick = Math.max(NEIGHBORS + 1, Math.ceil(this.unbeaten.length / ticks))
+      this.heartbeatQueue = toAllOrderers ? [...new Set([...consenters, ...this.deps.host.members])] : consenters
+      this.heartbeatsPerTick = Math.max(NEIGHBORS + 1, Math.ceil(this.heartbeatQueue.length / ticks))
     }
-    this.sendTo(this.unbeaten.splice(0, this.beatsPerTick), this.heartbeat())
+    this.sendTo(this.heartbeatQueue.splice(0, this.heartbeatsPerTick), this.heartbeat())
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {

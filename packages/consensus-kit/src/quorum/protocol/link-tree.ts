@@ -119,9 +119,7 @@ export function numberBefore({ block, number }: Link): number {
 
 /** Returns whether a branch is another one, or a descendant of it. */
 export function extendsBranch(branch: Branch, ancestor: Branch): boolean {
-  let each: Branch | undefined = branch
-  while (each !== undefined && each.round > ancestor.round) each = each.previous
-  return each?.value === ancestor.value
+  return ancestryOf(branch).find(({ round }) => round <= ancestor.round)?.value === ancestor.value
 }
 
 /** Yields a branch and its ancestors, newest first. */

@@ -65,7 +65,7 @@ export class VoteStore {
   private readonly ballots = new Map<string, Ballot>()
   /** The votes that are not counted yet, by signer. */
   private readonly waiting = new Map<number, HeldVote[]>()
-  /** It includes the votes that are not counted yet: by step, and under undefined for any step. */
+  /** The rounds that the consenters have reached, also by votes that are not counted yet: by step, and under undefined for any step. */
   private readonly reached = new Map<string | undefined, Progress>()
   private readonly roundsWithValue = new Set<number>()
   /** The highest round that f + 1 consenters have reached. */
