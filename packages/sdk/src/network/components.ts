@@ -164,10 +164,15 @@ const PROVIDERS: readonly Provider[] = [
     ({ request, resources, ...deps }) =>
       new NetworkGateways({ ...deps, wire: resources.wire, override: request.overrides.gateway }),
   ),
-  useFactory(connect, { topology, scope, environment, nodes, directory, organizations, gateways }, ({ topology, ...deps }) => {
-    return (channel) =>
-      topology.isClient ? transportConnection(deps, channel) : localConnection(deps, channel, topology.hasAllNodes)
-  }),
+  useFactory(
+    connect,
+    { topology, scope, environment, nodes, directory, organizations, gateways, generation },
+    ({ topology, generation, ...deps }) =>
+      (channel) =>
+        generation.bind(
+          topology.isClient ? transportConnection(deps, channel) : localConnection(deps, channel, topology.hasAllNodes),
+        ),
+  ),
   useFactory(
     chaincodes,
     { config, topology, environment, nodes, disks, channels, organizations, connect, generation },

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, defineChaincode, manualClock, type Network } from '@heddle/sdk'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { LifecycleClient } from '../../src/admin/chaincode/lifecycle-client.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 
 const two = (): Promise<Network> =>
@@ -170,6 +171,27 @@ describe('snapshot and revert', () => {
     await network.gateway('Org1').contract('asset').submit('put', 'a', '1')
     await channel.synchronize()
     expect(commitHashes(network).size).toBe(1)
+  })
+
+  it('end a deployment that was about to approve its definition', async () => {
+    await using network = await two()
+    const channel = network.channel('main')
+    const snapshot = network.snapshot()
+    const { height } = channel
+    const [reached, reverted] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const original = LifecycleClient.prototype.approve
+    using _ = vi.spyOn(LifecycleClient.prototype, 'approve').mockImplementation(async function (this: LifecycleClient, ...args) {
+      reached.resolve()
+      await reverted.promise
+      return Reflect.apply(original, this, args)
+    })
+    const deployed = channel.deploy('late', { chaincode: asset })
+    await reached.promise
+    await network.revert(snapshot)
+    reverted.resolve()
+    await expect(deployed).rejects.toMatchObject({ code: 'GATEWAY_REVERTED' })
+    await channel.synchronize()
+    expect(channel.height).toBe(height)
   })
 
   it('reject an invalid or foreign snapshot and keep the network running', async () => {

@@ -111,7 +111,8 @@ export class NetworkChaincodes {
   /** Installs a chaincode and deploys its definition. Deployments of one chaincode run in the order of the calls. */
   deploy(channel: string, name: string, definition: ChaincodeDefinition): Promise<DeploymentResult> {
     const generation = this.deps.generation.current
-    return this.deployments.run(`${channel}/${name}`, () => this.installAndDefine(channel, name, definition, generation))
+    const connection = this.deps.connect(channel)
+    return this.deployments.run(`${channel}/${name}`, () => this.installAndDefine(connection, name, definition, generation))
   }
 
   /** Deploys the definition of an installed chaincode, and logs what that changes. */
@@ -119,16 +120,17 @@ export class NetworkChaincodes {
     channel: string,
     chaincode: ChaincodeConfig,
     localChanges: readonly SettingChange[] = [],
+    connection = this.deps.connect(channel),
   ): Promise<DeploymentResult> {
     const { environment, config } = this.deps
-    const peers = this.peersOf(channel, chaincode)
+    const peers = this.peersOf(channel, chaincode, connection)
     peers.checkPolicies = async () => {
       if (peers.config !== undefined) return checkEndorsement(chaincode, peers.config, config)
       await peers.complete({
         failure: "failed to read the channel's config",
         isDone: async () => false,
         isOptional: () => false,
-        run: async () => checkEndorsement(chaincode, await this.deps.connect(channel).config(), config),
+        run: async () => checkEndorsement(chaincode, await connection.config(), config),
       })
     }
     const result = await deployChaincode(channel, chaincode, peers, environment.logger)
@@ -170,11 +172,12 @@ export class NetworkChaincodes {
   }
 
   private async installAndDefine(
-    channel: string,
+    connection: ChannelConnection,
     name: string,
     definition: ChaincodeDefinition = {},
     generation: number,
   ): Promise<DeploymentResult> {
+    const { channel } = connection
     const committed = await this.committed(channel, name)
     const { chaincode: next, changes } = await this.resolve(channel, name, definition, committed)
     const isRepeated =
@@ -190,7 +193,7 @@ export class NetworkChaincodes {
     try {
       await this.install(chaincode)
       isInstalled = true
-      result = await this.define(channel, chaincode, changes)
+      result = await this.define(channel, chaincode, changes, connection)
     } catch (error) {
       // A revert has already restored the installed chaincodes.
       this.deps.generation.assertStill(generation)
@@ -276,9 +279,12 @@ export class NetworkChaincodes {
    * Returns how a deployment reaches the peers, and who approves: the organizations whose administrator keys this process has. One without
    * peers on the channel approves on its own, and the channel's policy decides whether the rest suffice.
    */
-  private peersOf(channel: string, chaincode: Pick<ChaincodeConfig, 'name'> & Partial<ChaincodeConfig>): DeploymentPeers {
+  private peersOf(
+    channel: string,
+    chaincode: Pick<ChaincodeConfig, 'name'> & Partial<ChaincodeConfig>,
+    connection = this.deps.connect(channel),
+  ): DeploymentPeers {
     const { topology, nodes, channels, organizations, environment } = this.deps
-    const connection = this.deps.connect(channel)
     const clientOf = ({ mspId }: { readonly mspId: string }) => new LifecycleClient(connection, mspId)
     if (topology.hasAllNodes) {
       const peers = () => nodes.channelPeers(channel)

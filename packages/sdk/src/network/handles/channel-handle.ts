@@ -331,6 +331,7 @@ export class NetworkChannel {
   async addOrganization(definition: string | OrganizationDefinition, options?: UpdateOptions): Promise<void> {
     const { deps, name } = this
     const generation = deps.generation.current
+    const connection = deps.connect(name)
     const organization = resolveOrganization(definition, {
       organizations: deps.organizations.configs,
       orderers: deps.setups.orderers,
@@ -348,7 +349,7 @@ export class NetworkChannel {
     const { height } = this
     const isOwn = ({ mspId }: PeerChannel): boolean => mspId === identities.mspId
     await Promise.all(deps.nodes.channelPeers(name).map((peer) => (isOwn(peer) ? peer.committer.reach(height) : undefined)))
-    const approver = new LifecycleClient(deps.connect(name), identities.mspId)
+    const approver = new LifecycleClient(connection, identities.mspId)
     for (const chaincode of deps.chaincodes.of(name)) {
       if (chaincode.organizations?.includes(organization.name) === false) continue
       const committed = await committedDefinition(() => deps.nodes.channelPeers(name), chaincode.name)

@@ -1,8 +1,10 @@
 import { GatewayError } from '@heddle/client/internal/gateway/errors'
+import type { NetworkConnection } from '../connections/network-connection.ts'
 
 /** Counts the reverts of a network, so that an operation of several steps does not continue on the reverted ledgers. */
 export class Generation {
   current = 0
+  private ended = new AbortController()
 
   /**
    * @param started the value of `current` when the operation began
@@ -10,6 +12,28 @@ export class Generation {
    */
   assertStill(started: number): void {
     if (this.current !== started) throw reverted()
+  }
+
+  /** Begins the next generation. */
+  advance(): void {
+    this.current++
+    this.ended.abort(reverted())
+    this.ended = new AbortController()
+  }
+
+  /** Returns a connection that the next revert closes. An operation opens one when it begins, and keeps it. */
+  bind(connection: NetworkConnection): NetworkConnection {
+    const { signal } = this.ended
+    const open = (): NetworkConnection => {
+      signal.throwIfAborted()
+      return connection
+    }
+    return {
+      ...connection,
+      closed: AbortSignal.any([connection.closed, signal]),
+      orderers: async (config) => open().orderers(config),
+      lifecycle: (mspId) => open().lifecycle(mspId),
+    }
   }
 }
 

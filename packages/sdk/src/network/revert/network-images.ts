@@ -53,7 +53,7 @@ export class NetworkImages {
     const { peers, orderers } = nodes
     if (image.setups.some((setup) => !this.deps.setups.all.includes(setup)) || this.deps.setups.all.length > image.setups.length)
       throw new NetworkError('NETWORK_WRONG_SNAPSHOT', 'the network has migrated to another ordering plugin since the snapshot')
-    generation.current++
+    generation.advance()
     this.deps.gateways.revert()
     // The application may start a node while the others stop.
     do {
