@@ -109,27 +109,34 @@ describe('a proposal', () => {
     expect([node.validations.map(({ height }) => height), node.host.proposal(2)?.value]).toEqual([[3], C.value])
   })
 
-  it('may begin a chain at the tip, as it must after all consenters have given up their votes', () => {
-    const node = new ScriptedConsenter({ tip: 5 })
-    const first = linkOn(undefined, 0, { number: 6 })
+  it('begins a new chain after a recovery, in which the certificates of the old one count for nothing', () => {
+    const node = new ScriptedConsenter({ tip: 1, records: [{ type: 'round', height: 2, round: 0 }] })
+    expect(node.vote([1, 2, 3], { height: 1, round: B.round, value: B.value })).toEqual(['late', 'late', 'late'])
+    const first = linkOn(undefined, 0, { number: 2, block: blockOf(99) })
     node.learn(first)
     node.decide(first)
-    expect([node.host.height, node.host.proposal(0)?.value, node.sealed]).toEqual([1, first.value, [6]])
+    expect([node.host.height, node.host.proposal(0)?.value, node.sealed]).toEqual([2, first.value, [2]])
   })
 
   const config = linkOn(undefined, 0, { block: blockOf(1, true) })
-  const last = linkOn(undefined, 0, { number: CHAINED_SPAN_BLOCKS })
   it.each<[string, tip: number, ...Named[]]>([
     ['leaves a gap in the numbers', 0, A, linkOn(A, 1, { number: 3 })],
+    ['begins in the middle of a span', 5, linkOn(undefined, 1, { number: 6 })],
     ['begins beyond the tip', 0, linkOn(undefined, 1, { number: 2 })],
     ['has a block that the chain has passed', 1, linkOn(undefined, 1)],
     ["has a block in another's name", 0, linkOn(undefined, 1, { block: blockOf(1, false, 2) })],
     ['adds a block after a config block', 0, config, linkOn(config, 1)],
-    ['adds a block after the last one of the span', CHAINED_SPAN_BLOCKS - 1, last, linkOn(last, 1)],
   ])('never reaches the protocol if it %s', (_, tip, ...links) => {
     const node = new ScriptedConsenter({ tip })
     node.learn(...links)
     expect(node.host.proposal(1)).toBeUndefined()
+  })
+
+  it('never reaches the protocol if it adds a block after the last one of the span', () => {
+    const node = new ScriptedConsenter({ tip: CHAINED_SPAN_BLOCKS - 1, lastConfig: CHAINED_SPAN_BLOCKS - 1 })
+    const last = linkOn(undefined, 0, { number: CHAINED_SPAN_BLOCKS })
+    node.learn(last, linkOn(last, 1))
+    expect([0, 1].map((round) => node.host.proposal(round)?.value)).toEqual([last.value, undefined])
   })
 
   it('is dropped unless it has its own link, of its own round and leader', () => {
@@ -151,9 +158,9 @@ describe('a proposal', () => {
 })
 
 describe('a leader', () => {
-  /** Returns a leader that has proposed one block after the tip, and is to extend it. */
+  /** Returns a leader that has proposed the first block of a span, and is to extend it. */
   function extending(tip: number, isConfig: boolean): ScriptedConsenter {
-    const node = new ScriptedConsenter({ self: 1, tip })
+    const node = new ScriptedConsenter({ self: 1, tip, lastConfig: tip })
     node.act((host) => host.propose())
     node.core.propose('a'.repeat(64), { envelopes: [], ids: ['id'], isConfig })
     node.drain()

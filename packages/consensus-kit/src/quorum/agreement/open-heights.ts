@@ -163,7 +163,7 @@ export class OpenHeights {
   }
 
   private openAfter(tip: ChainEnd): Span {
-    return this.open(firstOfSpan(tip, this.context.setup.isChained), tip.number, tip.proposer)
+    return this.open(firstOfSpan(tip, this.context.setup.isChained, this.records), tip.number, tip.proposer)
   }
 
   private open(height: number, tip: number, previousProposer: number | undefined): Span {

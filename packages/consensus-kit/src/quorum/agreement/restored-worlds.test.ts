@@ -26,14 +26,14 @@ function runAhead(world: World): { spans: number[]; seals: number[] } {
   for (let span = 0; span < node.host.height; ) {
     span = node.host.height
     let last: Named | undefined
-    for (let number = Math.max(span, tip + 1), round = 0; number <= lastOfSpan(span, isChained) + 1; number++, round++) {
+    for (let number = span, round = 0; number <= lastOfSpan(span, isChained) + 1; number++, round++) {
       const block = blockOf(number, number === config)
       const link = isChained ? linkOn(last, round, { number, block }) : { ...linkOn(undefined, round), value: block }
       node.certify(link)
       if (isChained) node.propose(link)
       else if (round === 0) node.vote([1], { step: 'proposal', value: block, ids: ['id'] })
-      if (node.host.proposal(round) === undefined) break
-      node.act((host) => host.vote({ step: 'yes', round, value: link.value }))
+      if (number > tip && node.host.proposal(round) === undefined) break
+      if (number > tip) node.act((host) => host.vote({ step: 'yes', round, value: link.value }))
       last = link
     }
     node.decide(last!)

@@ -1,12 +1,20 @@
 // A span is the heights that one instance of a protocol agrees on: a single one, or several if the protocol is chained. Its bounds follow
-// from the chain alone, so that a consenter which has only fetched blocks knows them too.
+// from the chain alone, so that a consenter which has only fetched blocks knows them too. The exception is a recovery, which ends a span early.
 
 import type { Tip } from '@heddle/api/ordering-service'
 import { CHAINED_SPAN_BLOCKS, MAX_VOTE_LEAD } from '../limits.ts'
 
-/** Returns the first height of the span that continues a chain. A config block ends its span. */
-export function firstOfSpan({ number, lastConfig }: Pick<Tip, 'number' | 'lastConfig'>, isChained: boolean): number {
-  return 1 + (isChained ? Math.max(lastConfig, number - (number % CHAINED_SPAN_BLOCKS)) : number)
+type ChainEnd = Pick<Tip, 'number' | 'lastConfig'>
+type Logged = readonly { readonly height: number }[]
+
+/**
+ * Returns the first height of the span that continues a chain. A config block ends its span.
+ *
+ * @param records those of the vote log, which alone know of a span that a recovery has begun
+ */
+export function firstOfSpan({ number, lastConfig }: ChainEnd, isChained: boolean, records: Logged = []): number {
+  const first = 1 + (isChained ? Math.max(lastConfig, number - (number % CHAINED_SPAN_BLOCKS)) : number)
+  return records.reduce((latest, { height }) => (height > latest && height <= number + 1 ? height : latest), first)
 }
 
 /** Returns the last height that a span may have. */
@@ -25,6 +33,6 @@ export function floorAfterLoss(tip: number): number {
 }
 
 /** Returns whether a consenter that knows its votes only from the height `floor` on may vote in the span that continues a chain. */
-export function mayVote(floor: number, tip: Pick<Tip, 'number' | 'lastConfig'>, isChained: boolean): boolean {
-  return floor <= firstOfSpan(tip, isChained)
+export function mayVote(floor: number, tip: ChainEnd, isChained: boolean, records: Logged = []): boolean {
+  return floor <= firstOfSpan(tip, isChained, records)
 }

@@ -2,7 +2,7 @@ import { DECISION, PROPOSAL } from '../format/fields.ts'
 import { type Link, valueOfLink } from '../format/links.ts'
 import type { HeightMessage, VoteMessage } from '../format/messages.ts'
 import type { NamedBatch } from '../format/values.ts'
-import { PROMPT_EMPTY_LINKS, RESENDS_PER_TIMEOUT } from '../limits.ts'
+import { PROMPT_EMPTY_LINKS } from '../limits.ts'
 import { BatchKeeper } from '../protocol/batch-keeper.ts'
 import { LinkTree, numberBefore } from '../protocol/link-tree.ts'
 import { OwnVotes } from '../protocol/own-votes.ts'
@@ -42,7 +42,6 @@ export class Span {
   private readonly orphans = new Set<HeldVote>()
   private lastPassed: VoteWithProof | undefined
   private isCounting = false
-  private ticksSinceRepeat = 0
   /** For how long the next block has been final without joining the chain. */
   private sealingTicks = 0
   /** Whether a block has joined the chain since the last repetition. */
@@ -93,7 +92,8 @@ export class Span {
     if (pending === undefined || pending.vote.value !== undefined) return undefined
     const { parent } = pending
     // A chain that begins now could never be final beside one that is.
-    if (parent === undefined && (this.finality.final !== undefined || this.finality.isSealing)) return undefined
+    const hasFinal = this.links.tip >= this.number || this.finality.final !== undefined || this.finality.isSealing
+    if (parent === undefined && hasFinal) return undefined
     const after = parent === undefined ? [] : this.batches.pendingIn(parent)
     const { round: parentRound = -1, emptyLinks = 0 } = (parent && this.links.get(parent)) ?? {}
     if (after === undefined || parentRound >= this.round) return undefined
@@ -193,7 +193,7 @@ export class Span {
   /** @param isLeaderSilent whether the leader has sent nothing for a round timeout, or has said that it stops */
   tick({ hasWork, isTransferring }: TickState, isLeaderSilent: boolean): void {
     if (this.finality.isSealing) this.sealingTicks++
-    if (++this.ticksSinceRepeat >= this.periodTicks) this.repeat(hasWork)
+    if (this.repeater.tick()) this.repeat(hasWork)
     const caresForLeader = hasWork || this.protocol.replacesIdleLeader === true
     if (caresForLeader && this.watch.mustReport(this.round, this.leader, isLeaderSilent)) {
       this.watch.reported(this.round)
@@ -208,15 +208,11 @@ export class Span {
     return [...this.host.timerTicks(), ...(this.watch.mustReport(this.round, this.leader, false) ? [0] : [])]
   }
 
-  /** Lets idle ticks pass at once. If they would have repeated messages, the next tick does. */
+  /** Lets idle ticks pass at once. */
   skip(ticks: number): void {
-    this.ticksSinceRepeat += ticks
+    this.repeater.skip(ticks)
     if (this.finality.isSealing) this.sealingTicks += ticks
     this.host.skip(ticks)
-  }
-
-  private get periodTicks(): number {
-    return Math.ceil(this.context.timeoutTicks / RESENDS_PER_TIMEOUT)
   }
 
   private leaderOf(round: number): number {
@@ -310,7 +306,6 @@ export class Span {
   }
 
   private repeat(hasWork: boolean): void {
-    this.ticksSinceRepeat = 0
     const { finality, links, hasAdvanced } = this
     const isUrgent = hasWork || finality.isSealing
     // A chain that has come to rest after a block has nothing to repeat until more envelopes arrive.
@@ -319,7 +314,7 @@ export class Span {
     if (!hasAdvanced && !isResting) {
       this.repeater.repeat(this.round, hasWork, isUrgent)
       // A certificate from all to all costs far more than the votes did, so the seals get a whole period first.
-      if (this.sealingTicks >= this.periodTicks) this.host.passOnDecision()
+      if (this.sealingTicks >= this.repeater.periodTicks) this.host.passOnDecision()
     }
     this.batches.nextPeriod(this.missing)
     this.isEmptyLinkDue = isUrgent && this.host.pending !== undefined

@@ -1,3 +1,4 @@
+import { CHAINED_SPAN_BLOCKS } from '../limits.ts'
 import { voteStatement } from './fields.ts'
 import { valueOfLink } from './links.ts'
 import { decodeMessage, encodeMessage, type QuorumMessage } from './messages.ts'
@@ -19,4 +20,6 @@ export const quorumWire = {
   toValue,
   fromValue,
   valueOfLink,
+  /** The most blocks in one span of a chained protocol. */
+  spanBlocks: CHAINED_SPAN_BLOCKS,
 }

@@ -21,8 +21,9 @@ import { BftError } from '../errors.ts'
 import { proposerOf } from '../format/block-metadata.ts'
 import { encodeMessage } from '../format/messages.ts'
 import type { FormerRecord, VoteRecord } from '../format/records.ts'
-import { MAX_EXTENSION_TIMEOUTS, RESENDS_PER_TIMEOUT } from '../limits.ts'
+import { MAX_EXTENSION_TIMEOUTS } from '../limits.ts'
 import { type BftTimeouts, readTimeouts } from '../options.ts'
+import { resendTicks } from '../protocol/repeater.ts'
 import { openVotes, type Votes } from '../replica/open-votes.ts'
 import { Replica, type ReplicaDeps, type ReplicaEvents } from '../replica/replica.ts'
 import type { VoteLog } from '../replica/vote-log.ts'
@@ -237,7 +238,7 @@ export class QuorumOrdering implements OrderingService {
   /** Continues after a new tip, with a new replica if the configuration has changed. */
   private follow(tip: Tip): void {
     const { config } = this.host
-    const first = firstOfSpan(tip, this.plugin.isChained)
+    const first = firstOfSpan(tip, this.plugin.isChained, this.records)
     this.records = this.records.filter(({ height }) => height >= first)
     if (config.sequence === this.config.sequence && this.replica !== undefined) {
       this.watchIncumbent(this.replica)
@@ -250,7 +251,7 @@ export class QuorumOrdering implements OrderingService {
     if (config !== this.config) this.timeouts = readTimeouts(config.consensusMetadata)
     this.config = config
     const self = this.ownId
-    if (self === undefined || !mayVote(this.log!.firstHeight, tip, this.plugin.isChained)) {
+    if (self === undefined || !mayVote(this.log!.firstHeight, tip, this.plugin.isChained, this.records)) {
       if (wasVoting) this.logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
       this.pool.abandonAll('this orderer is no longer a consenter of the channel')
       this.metrics.isLeader.set(0)
@@ -333,9 +334,12 @@ export class QuorumOrdering implements OrderingService {
     try {
       const replica = this.replica
       const { roundTimeout, heartbeat } = this.timeouts
-      const ticks = Math.ceil(roundTimeout / heartbeat / RESENDS_PER_TIMEOUT)
+      const ticks = resendTicks(roundTimeout / heartbeat)
       this.link.sendHeartbeats(ticks, replica === undefined || this.notReadyReason !== undefined)
-      if (this.plugin.isChained && this.standing.hasLostState) this.link.send({ type: 'abstain', floor: this.log!.firstHeight })
+      // One that was recovered after the others had resumed has a replica, but is alone in its span.
+      const floor = this.log!.firstHeight
+      if (this.plugin.isChained && this.ownId !== undefined && !mayVote(floor, this.host.tip, true))
+        this.link.send({ type: 'abstain', floor })
       const { exchange } = this
       this.fetcher.check(replica !== undefined, exchange.isReceiving ? MAX_EXTENSION_TIMEOUTS * roundTimeout : 0)
       exchange.tick()

@@ -10,8 +10,6 @@ export interface Branch extends Link {
   readonly previous: Branch | undefined
   /** The nearest ancestor that has a block. */
   readonly previousBlock: Branch | undefined
-  /** The number of the block on which its first link builds. */
-  readonly origin: number
   /** Whether it ends with a config block or with the span's last block, so that only empty links can follow. */
   readonly isClosed: boolean
   /** The number of empty links with which it ends. */
@@ -82,7 +80,7 @@ export class LinkTree {
 
   /** Returns whether the blocks of a branch go on where this consenter's chain ends. */
   continuesChain(branch: Branch): boolean {
-    return branch.origin <= this.base && branch.number >= this.base
+    return branch.number >= this.base
   }
 
   /** Returns the links of a branch that have a block beyond the chain, oldest first. */
@@ -93,22 +91,17 @@ export class LinkTree {
     return pending.reverse()
   }
 
-  /**
-   * A first link may build on a later block than the one before the span. That happens only after an operator has made all consenters give
-   * up their votes. Otherwise the protocol has decided on the blocks in between, and so decides on no other first link.
-   */
   private fits(link: Link, previous: Branch | undefined): boolean {
     const { block, round, proposer, number } = link
     if (number > this.last || (block !== undefined && fromValue(block).proposer !== proposer)) return false
-    if (previous === undefined) return numberBefore(link) >= this.context.height - 1
+    if (previous === undefined) return numberBefore(link) === this.context.height - 1
     return numberBefore(link) === previous.number && round > previous.round && (block === undefined || !previous.isClosed)
   }
 
   private attach(value: Value, link: Link, previous: Branch | undefined): Branch {
     const isClosed = link.number === this.last || previous?.isClosed === true || fromValue(value).isConfig
-    const origin = previous?.origin ?? numberBefore(link)
     const emptyLinks = link.block === undefined ? (previous?.emptyLinks ?? 0) + 1 : 0
-    return { ...link, value, emptyLinks, previous, previousBlock: previous && lastBlockOf(previous), origin, isClosed }
+    return { ...link, value, emptyLinks, previous, previousBlock: previous && lastBlockOf(previous), isClosed }
   }
 }
 

@@ -68,7 +68,8 @@ function mayHaveVoted({ recovery, tip, config, identity, genesisNumber, genesisC
 
 async function makeUp({ log, records }: Votes, { host, logger, isChained }: OpenVotesDeps): Promise<Votes> {
   const { recovery, tip } = host
-  const lacksBlocks = !mayVote(log.firstHeight, tip, isChained)
+  if (recovery.lost !== undefined && firstOfSpan(tip, isChained) <= tip.number) return endSpan(log, host)
+  const lacksBlocks = !mayVote(log.firstHeight, tip, isChained, records)
   // A quorum has voted on the last block, so if consenters were only moved, enough of them keep their votes.
   const hasAllVotes = !recovery.isRestored || (recovery.isCopy && log.reaches(tip.number))
   const startsOver = recovery.isPending && (!hasAllVotes || lacksBlocks)
@@ -87,4 +88,17 @@ async function makeUp({ log, records }: Votes, { host, logger, isChained }: Open
     )
   if (recovery.isPending) await recovery.complete()
   return { log, records: startsOver ? [] : records }
+}
+
+/**
+ * Begins a new span after the chain that the operator has accepted. Some consenters have forgotten the rounds and locks of the current one,
+ * so its certificates could contradict their new votes. A vote names its span, which makes those certificates worthless.
+ */
+async function endSpan(log: VoteLog, { recovery, tip }: ChannelHost): Promise<Votes> {
+  const height = tip.number + 1
+  const records: VoteRecord[] = [{ type: 'round', height, round: 0 }]
+  await log.startAt(height)
+  await log.append(records)
+  await recovery.complete()
+  return { log, records }
 }
