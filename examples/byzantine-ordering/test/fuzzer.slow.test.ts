@@ -52,6 +52,15 @@ it.for(Object.entries(chainedBugs))(
   },
 )
 
+it('says why a Jolteon that waits for three certificates in a row stalls', OPTIONS, async () => {
+  const third = 'host.linkOf(host.linkOf(parent)!.parent ?? parent)!.round === round - 2'
+  const plugin = await pluginWith(['jolteon', 'host.linkOf(parent)!.round === round - 1', third])
+  const { violations } = await fuzzProtocol(plugin, { schedules: 20 })
+  expect(violations).toMatchObject([
+    { checker: 'progress', message: expect.stringContaining('values keep getting certificates') },
+  ])
+})
+
 it('finds a missing lock among seven consenters', OPTIONS, async () => {
   const { violations } = await fuzzProtocol(plantedBugs['Tendermint ignores its lock'], { consenters: 7 })
   expect(FORKS).toContain(violations[0]?.checker)

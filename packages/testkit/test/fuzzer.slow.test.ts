@@ -244,6 +244,18 @@ describe('no violation is reported', () => {
   })
 })
 
+it('reports a stall whose run takes longer than the timeout for an endless loop', async () => {
+  const plugin = pluginOf(['vote'], (host) => ({
+    start: function next() {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12)
+      host.enterRound(host.round + 1)
+      host.setTimer('next', 1, next)
+    },
+  }))
+  const replay = scheduleOf({ type: 'heal', isLossy: false })
+  expect(await firstViolation(plugin, { replay })).toMatchObject({ checker: 'progress' })
+})
+
 it('counts the actions of a replay that are not possible', async () => {
   const replay = scheduleOf(deliver(2, 1, 'proposal'), deliver(2, 3, 'vote'))
   expect(await fuzzProtocol(pluginOf(['vote'], oneRound), { replay })).toMatchObject({ skipped: 1, violations: [] })

@@ -19,14 +19,14 @@ const ACTIONS = {
 
 /** Runs a schedule again, and describes it as numbered steps and as a diagram. Values get the names A, B and so on. */
 export function explain(protocol: QuorumConsenter, schedule: Schedule, failure: RunFailure) {
-  const narrator = new Narrator(schedule)
+  let narrator!: Narrator
   const play = (cluster: DetachedCluster): void => {
     for (const action of schedule.actions) {
       narrator.look(cluster)
       cluster.act(action)
     }
   }
-  const { cluster } = run(protocol, schedule, play, { observer: narrator })
+  const { cluster } = run(protocol, schedule, play, { observe: () => (narrator = new Narrator(schedule)) })
   if (failure.checker !== 'hang') narrator.look(cluster)
   return narrator.finish(failure)
 }

@@ -24,25 +24,26 @@ export interface Run {
   /** The actions that were carried out, up to the failure. */
   readonly schedule: Schedule
   readonly failure: RunFailure | undefined
-  /** Whether the run was too slow to finish, although its calls were still returning. It then shows nothing. */
-  readonly isCut: boolean
 }
 
 export interface RunOptions {
-  readonly observer?: Observer
+  /** Returns a new observer for each attempt. */
+  readonly observe?: () => Observer
   readonly timeoutMs?: number
 }
 
-/** Starts a cluster, and lets `play` act on it until it returns or something fails. */
+/**
+ * Starts a cluster, and lets `play` act on it until it returns or something fails. A run that is only slow starts again with more time,
+ * because stalls are the slowest runs.
+ */
 export function run(
   protocol: QuorumConsenter,
   setup: Omit<Schedule, 'actions'>,
   play: (cluster: DetachedCluster) => void,
-  { observer, timeoutMs = HANG_TIMEOUT_MS }: RunOptions = {},
+  { observe, timeoutMs = HANG_TIMEOUT_MS }: RunOptions = {},
 ): Run {
-  const cluster = new DetachedCluster(protocol, setup, observer)
+  const cluster = new DetachedCluster(protocol, setup, observe?.())
   let failure: RunFailure | undefined
-  let isCut = false
   INTERRUPTIBLE.context.task = () => {
     try {
       cluster.start()
@@ -55,10 +56,11 @@ export function run(
     INTERRUPTIBLE.script.runInContext(INTERRUPTIBLE.context, { timeout: timeoutMs })
   } catch (error) {
     if (Object(error).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
-    isCut = performance.now() - cluster.returnedAt < timeoutMs / 2
-    if (!isCut) failure = { checker: 'hang', message: 'the protocol loops forever: the last step does not end' }
+    const isSlow = performance.now() - cluster.returnedAt < timeoutMs / 2
+    if (isSlow) return run(protocol, setup, play, { ...(observe && { observe }), timeoutMs: 4 * timeoutMs })
+    failure = { checker: 'hang', message: 'the protocol loops forever: the last step does not end' }
   }
-  const result = { cluster, schedule: { ...setup, actions: cluster.actions }, failure, isCut }
+  const result = { cluster, schedule: { ...setup, actions: cluster.actions }, failure }
   cluster.onHalt = (error) => lateFailures.has(protocol) || lateFailures.set(protocol, { ...result, failure: failureOf(error) })
   return result
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { QuorumConsenter } from '@heddle/consensus-kit/quorum'
+import { type QuorumConsenter, quorumWire } from '@heddle/consensus-kit/quorum'
 import { toleratedFaults } from '../simulator/byzantine/plan.ts'
 import type { Diagram } from '../simulator/diagram/diagram.ts'
 import { Rng } from '../simulator/rng.ts'
@@ -18,8 +18,6 @@ const DETERMINISM_SAMPLE = 25
 const FURTHER_SCHEDULES = 50
 /** In one of this many schedules, a faulty leader splits the correct consenters, and the attack ends there. */
 const SPLIT_PERIOD = 10
-/** The highest first height of a chain, which then has room for only one block. */
-const MAX_CHAINED_HEIGHT = 16
 
 /** A failure, with the shortest schedule that was found to cause it. */
 export interface Finding extends RunFailure {
@@ -68,12 +66,13 @@ function searchSynchronously(protocol: QuorumConsenter, batch: Batch): BatchResu
   const deadline = performance.now() + batch.timeLeftMs
   let schedules = 0
   for (let number = batch.from; number < batch.to && performance.now() < deadline; number++) {
-    const first = batch.replay ? replay(protocol, batch.replay) : attack(number, batch.heals)
+    const play = (): Run => (batch.replay ? replay(protocol, batch.replay) : attack(number, batch.heals))
+    const first = play()
     schedules++
-    if (batch.replay && !first.failure && !first.isCut)
-      return { schedules, skipped: batch.replay.actions.length - first.schedule.actions.length }
+    if (batch.replay && !first.failure) return { schedules, skipped: batch.replay.actions.length - first.schedule.actions.length }
     if (first.failure === undefined && number >= DETERMINISM_SAMPLE && number % DETERMINISM_SAMPLE !== 0) continue
-    let failed = confirm(protocol, first)
+    // A single timeout may be due to the machine, and must not hide what the rest of the schedule would show.
+    let failed = confirm(protocol, first) ?? (first.failure && confirm(protocol, play()))
     if (failed === undefined) continue
     if (batch.replay === undefined && failed.failure!.checker !== 'determinism')
       failed =
@@ -133,7 +132,7 @@ function setupOf(
   // After changes of the membership, the ids have gaps and may be in any order.
   const consenters = number >= SMALL_SCHEDULES && rng.chance(0.1) ? rng.shuffle(ids(size + 2)).slice(2) : ids(size)
   return {
-    height: rng.int(1, isChained ? MAX_CHAINED_HEIGHT : 2 * size),
+    height: rng.int(1, isChained ? quorumWire.spanBlocks : 2 * size),
     consenters,
     faulty: rng.shuffle(consenters).slice(0, toleratedFaults(size, consentersPerFault)),
     previousProposer: rng.pick([undefined, ...consenters]),
@@ -144,9 +143,7 @@ function setupOf(
 /** Runs a schedule again. Returns a failed run if it fails in the same way, or if the two runs differ. */
 function confirm(protocol: QuorumConsenter, first: Run): Run | undefined {
   const second = replay(protocol, first.schedule)
-  if (first.isCut || second.isCut) return undefined
   const hangs = [first, second].filter(({ failure }) => failure?.checker === 'hang')
-  // A single timeout may be due to the machine.
   if (hangs.length > 0) return hangs.length === 2 ? second : undefined
   const traceOf = ({ sent, decisions, ticks }: DetachedCluster) => [sent, decisions, ticks]
   if (isDeepStrictEqual(traceOf(first.cluster), traceOf(second.cluster)) && first.failure?.checker === second.failure?.checker)
