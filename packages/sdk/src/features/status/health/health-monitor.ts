@@ -43,7 +43,6 @@ const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly m
   certificate_expired: { afterMs: 0, message: 'certificate has expired or is not valid yet; check the clock, and renew it' },
 }
 
-const IN_MAINTENANCE = 'send no blocks in maintenance mode'
 /** Every migration cuts the peers off for a while, which is no error. */
 const MIGRATION_GRACE_MS = 60_000
 
@@ -173,17 +172,20 @@ export class HealthMonitor {
   }
 
   private cutOff(observed: readonly ChannelStatus[]): HealthProblem[] {
-    const reasonOf = (node: string, channel: string): string => {
+    const explain = (node: string, channel: string): Pick<HealthProblem, 'reason' | 'isPlanned'> => {
       const status = observed.find((each) => each.observer === node && each.channel === channel)
       // In maintenance mode the orderers refuse peers, which the probe cannot tell from an outage.
       const maintenance = status?.findings.find(({ kind }) => kind === 'maintenance')
-      if (maintenance === undefined) return `no orderer of channel ${channel} responds`
-      return `the orderers of channel ${channel} ${IN_MAINTENANCE}; ${maintenance.remedy}`
+      if (maintenance === undefined) return { reason: `no orderer of channel ${channel} responds` }
+      return {
+        reason: `the orderers of channel ${channel} send no blocks in maintenance mode; ${maintenance.remedy}`,
+        isPlanned: true,
+      }
     }
     return this.deps
       .peerChannels()
       .filter((each) => this.probes.get(each)?.isCutOff)
-      .map(({ node, channel }) => ({ kind: 'no_orderer', node, channel, reason: reasonOf(node, channel) }))
+      .map(({ node, channel }) => ({ kind: 'no_orderer', node, channel, ...explain(node, channel) }))
   }
 
   private report(key: string, problem: HealthProblem): void {
@@ -194,7 +196,7 @@ export class HealthMonitor {
     const { kind, node, channel, reason } = problem
     const logged = LOGGED[kind]
     if (logged === undefined) return
-    const afterMs = reason.includes(IN_MAINTENANCE) ? MIGRATION_GRACE_MS : logged.afterMs
+    const afterMs = problem.isPlanned ? MIGRATION_GRACE_MS : logged.afterMs
     if (now < (open.loggedAt === undefined ? open.since + afterMs : open.loggedAt + PROBLEM_REMINDER_MS)) return
     open.loggedAt = now
     this.deps.logger.error({ node, channel, problem: kind, reason }, logged.message)

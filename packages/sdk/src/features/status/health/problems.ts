@@ -32,6 +32,8 @@ export interface HealthProblem {
   readonly reason: string
   /** Set for a halt that a restart would not end. */
   readonly survivesRestart?: true
+  /** Set if an operator's maintenance has caused it. */
+  readonly isPlanned?: true
 }
 
 /** Returns the problems that the status of the nodes shows. */
