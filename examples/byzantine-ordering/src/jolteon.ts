@@ -11,6 +11,7 @@ type Step = (typeof STEPS)[number]
 function jolteon(host: ChainHost<Step, Certificate<Step>>): QuorumProtocol<Step> {
   const leaderOf = (round: number): number => host.consenters[(host.height + round) % host.consenters.length]!
   let high = host.state
+  /** Since the last decision. */
   let timeouts = 0
 
   function enter(round: number): void {
@@ -34,7 +35,10 @@ function jolteon(host: ChainHost<Step, Certificate<Step>>): QuorumProtocol<Step>
     }
     // A link is final once it has a certified child in the very next round.
     const parent = host.linkOf(value!)?.parent
-    if (parent !== undefined && host.linkOf(parent)!.round === round - 1) host.decide(certificate, parent)
+    if (parent !== undefined && host.linkOf(parent)!.round === round - 1) {
+      host.decide(certificate, parent)
+      timeouts = 0
+    }
     if (round >= host.round) enter(round + 1)
   }
 
