@@ -257,6 +257,7 @@ describe('channel participation', () => {
     const block = Buffer.alloc(256 * 1024)
     for (let sent = 0; sent <= 2 * MAX_BODY_BYTES; sent += block.length) endless.write(block)
     expect((await answered)[0].statusCode).toBe(400)
+    await once(endless.end(Buffer.alloc(8 * MAX_BODY_BYTES)), 'finish')
     endless.destroy()
     const { body } = form([['config-block', genesis]])
     expect(await json('POST', CHANNELS, { headers }, body.subarray(0, 500))).toEqual(refused(400, /cannot read form/))
