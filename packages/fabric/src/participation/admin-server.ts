@@ -135,8 +135,8 @@ export class AdminServer {
     if (method === 'GET' || answer.status >= 400) this.logger.info(fields, 'admin request')
     else this.logger.warn(fields, 'admin request')
     const { status, headers, body } = answer
-    // Closing a connection with unread data resets it, and the client could lose the response. The request timeout ends an endless body.
-    request.resume()
+    // The body of a rejected request may still be arriving, so the connection is not reused.
+    if (!request.complete) response.setHeader('Connection', 'close')
     if (body === undefined) response.writeHead(status, headers).end()
     else if (body instanceof Uint8Array) response.writeHead(status, headers).end(body)
     else response.writeHead(status, { 'Content-Type': 'application/json', ...headers }).end(`${JSON.stringify(body)}\n`)

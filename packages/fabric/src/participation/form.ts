@@ -13,11 +13,13 @@ export const MAX_BODY_BYTES = 1024 * 1024
 export async function fileOf(request: IncomingMessage, name: string): Promise<Uint8Array> {
   const type = request.headers['content-type'] ?? ''
   if (!/^multipart\/form-data\s*(;|$)/i.test(type)) {
+    // Discard the rest of the body.
+    request.resume()
     throw new HttpError(400, `unsupported Content-Type: [${type}]`)
   }
   let form: FormData
   try {
-    // Keep the socket open, so that a client that sends too much still gets a response.
+    // Keep the socket open, so that a client that sends too much still gets a response before the connection closes.
     const chunks = request.iterator({ destroyOnReturn: false })
     const body = await readAtMost(chunks, MAX_BODY_BYTES, () => new Error('http: request body too large'))
     form = await new Response(body as Uint8Array<ArrayBuffer>, { headers: { 'content-type': type } }).formData()

@@ -4,10 +4,10 @@ import { request as httpsRequest } from 'node:https'
 import { connect } from 'node:net'
 import { Block } from '@heddle/api/ledger'
 import { BlockMessage, Envelope } from '@heddle/api/model'
-import { systemRandom } from '@heddle/api/utilities'
+import { ConnectionLimit, systemRandom } from '@heddle/api/utilities'
 import { CertificateAuthority } from '@heddle/identity-x509'
 import { createNetwork, type Network, pinoLogger, systemClock } from '@heddle/sdk'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { withCurveParameters } from '../../../identity-x509/test/support/identity/hand-made.fixture.ts'
 import { renamedGenesis } from '../../test/genesis.fixture.ts'
 import { type FabricServices, serveFabric } from '../serve.ts'
@@ -248,6 +248,8 @@ describe('channel participation', () => {
   })
 
   it('rejects an oversized form and a truncated one', async () => {
+    // A process that other tests have overloaded would close the connection of so large a body instead.
+    using _ = vi.spyOn(ConnectionLimit.prototype, 'shed').mockReturnValue(true)
     expect(await post([['config-block', new Uint8Array(MAX_BODY_BYTES + 1)]])).toEqual(refused(400, /too large/))
     const headers = { 'content-type': 'multipart/form-data; boundary=edge' }
     // A client that keeps sending receives the error while it is still sending.
@@ -257,7 +259,6 @@ describe('channel participation', () => {
     const block = Buffer.alloc(256 * 1024)
     for (let sent = 0; sent <= 2 * MAX_BODY_BYTES; sent += block.length) endless.write(block)
     expect((await answered)[0].statusCode).toBe(400)
-    await once(endless.end(Buffer.alloc(8 * MAX_BODY_BYTES)), 'finish')
     endless.destroy()
     const { body } = form([['config-block', genesis]])
     expect(await json('POST', CHANNELS, { headers }, body.subarray(0, 500))).toEqual(refused(400, /cannot read form/))
