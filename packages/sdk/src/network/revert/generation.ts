@@ -1,5 +1,5 @@
 import { GatewayError } from '@heddle/client/internal/gateway/errors'
-import type { NetworkConnection } from '../connections/network-connection.ts'
+import type { ChannelConnection } from '../../admin/connection.ts'
 
 /** Counts the reverts of a network, so that an operation of several steps does not continue on the reverted ledgers. */
 export class Generation {
@@ -22,9 +22,9 @@ export class Generation {
   }
 
   /** Returns a connection that the next revert closes. An operation opens one when it begins, and keeps it. */
-  bind(connection: NetworkConnection): NetworkConnection {
+  bind<C extends ChannelConnection>(connection: C): C {
     const { signal } = this.ended
-    const open = (): NetworkConnection => {
+    const open = (): C => {
       signal.throwIfAborted()
       return connection
     }
