@@ -50,10 +50,22 @@ it('finds nothing in the template, even if votes are lost', async () => {
 
 describe('a violation', () => {
   it.each<[checker: string, message: RegExp, join: (host: QuorumHost) => Partial<QuorumProtocol>]>([
-    ['progress', /no timer is running: \d is in round 0/, oneRound],
+    ['progress', /no timer is running: .*\d is in round 0/, oneRound],
     [
       'progress',
-      /100 more rounds/,
+      /100 more rounds have passed: proposals get no certificate. For that of round \d+, nobody voted, and nobody has sent vote/,
+      (host) => ({
+        leaderOf: (round) => host.consenters[round % host.consenters.length]!,
+        start: function next() {
+          host.enterRound(host.round + 1)
+          if (host.consenters[host.round % host.consenters.length] === host.self) host.propose()
+          host.setTimer('next', 1, next)
+        },
+      }),
+    ],
+    [
+      'progress',
+      /100 more rounds have passed: .*most rounds have no proposal/,
       (host) => ({
         start: function next() {
           host.enterRound(host.round + 1)

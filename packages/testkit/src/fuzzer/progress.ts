@@ -1,6 +1,6 @@
 import type { DetachedConsenter, HeightMessage } from '@heddle/consensus-kit/quorum'
 import type { Proposals } from './proposals.ts'
-import { describeStuck, keepsCertifying } from './stuck.ts'
+import { describeFruitless, describeStuck } from './stuck.ts'
 
 /** A protocol may need several correct leaders in a row, and may choose them at random, so this is far more than f + 1. */
 const MAX_ROUNDS = 100
@@ -12,13 +12,11 @@ const REPEATS = 4
 /** The rounds of a chain follow each other without a tick. After this many, one passes, so that the hosts can repair what was lost. */
 const ROUNDS_PER_TICK = 3
 
-const UNDECIDED =
-  'values keep getting certificates, but are not decided. The protocol may need more correct leaders in a row than it gets'
-
 interface Healing {
   readonly correct: ReadonlyMap<number, DetachedConsenter>
   readonly proposals: Proposals
   readonly isChained: boolean
+  readonly steps: readonly string[]
 }
 
 /** A message on its way to one consenter or, without `to`, to all others. */
@@ -37,7 +35,7 @@ export interface Transit {
  * @returns the ticks that have passed, and a description of the stall if there is one
  */
 export function heal(
-  { correct, proposals, isChained }: Healing,
+  { correct, proposals, isChained, steps }: Healing,
   inTransit: Transit[],
   onReturn: () => void,
 ): { ticks: number; stall?: string } {
@@ -52,12 +50,12 @@ export function heal(
   /** The ticks since the last new vote or round, and those after which all timers that were running then have expired. */
   let [quietTicks, horizon] = [0, 0]
   let [ticks, quietSteps] = [0, 0]
-  const stalled = (why: string, cause?: string) => {
-    const states = [...correct].flatMap(([id, { lastBlock }]) => (lastBlock < goal ? describeStuck(id, correct) : []))
-    return {
-      ticks,
-      stall: `the correct consenters do not all get a block after the attack, ${why}: ${cause ?? states.join('; ')}`,
-    }
+  const stalled = (why: string, ...causes: string[]) => {
+    const stuck = [...correct].flatMap(([id, { lastBlock }]) => (lastBlock < goal ? id : []))
+    // Where the others keep changing rounds, only a consenter that stays behind lacks something.
+    const behind = causes.length === 0 ? stuck : stuck.filter((id) => correct.get(id)!.round < lastRound - MAX_ROUNDS / 2)
+    if (behind.length > 0) causes.unshift(describeStuck(behind, correct, steps))
+    return { ticks, stall: `the correct consenters do not all get a block after the attack, ${why}: ${causes.join('; ')}` }
   }
   for (const consenter of all) consenter.setPaused(false)
   for (; ; quietSteps++) {
@@ -72,10 +70,8 @@ export function heal(
     }
     inTransit.splice(0, delivered)
     if (isDone()) return { ticks }
-    if (isOver()) {
-      const why = `although ${MAX_ROUNDS} more rounds have passed`
-      return keepsCertifying(all, lastRound - MAX_ROUNDS) ? stalled(why, UNDECIDED) : stalled(why)
-    }
+    if (isOver())
+      return stalled(`although ${MAX_ROUNDS} more rounds have passed`, describeFruitless(lastRound - MAX_ROUNDS, correct, steps))
     const timers = all.flatMap((consenter) => consenter.idleTicks())
     if (quietSteps === 0) [quietTicks, horizon] = [0, Math.max(0, ...timers)]
     // While a long timer is still running beside a short one, nothing is known.

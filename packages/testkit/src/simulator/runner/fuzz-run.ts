@@ -70,6 +70,8 @@ export async function fuzzTarget(run: FuzzRun): Promise<SavedReport> {
       throw new RangeError(`${plugin.name} has ended its process, or has run out of memory: ${cause.message}`, { cause })
     })
     schedules += result.schedules
+    if (result.violation?.checker === 'progress' && run.replay === undefined)
+      log('found a stall; searching a little longer, because a stall must not hide a fork')
     return result
   }
   try {
