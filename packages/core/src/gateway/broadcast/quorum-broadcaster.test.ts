@@ -95,6 +95,12 @@ describe('a broadcast to the consenters of a BFT channel', () => {
     expect(await outcomeOf(answers)).toBe(expected)
   })
 
+  it('does not call a consenter silent for which it has not waited', async () => {
+    const answers = ['maintenance', 'maintenance', 'maintenance', 'silent'] as const
+    const { endpoint } = setUp(answers.map((answer, i) => orderer(`orderer${i}`, answer)))
+    await expect(endpoint.broadcast(envelope)).rejects.toMatchObject({ message: expect.not.stringContaining('orderer3') })
+  })
+
   it('does not report an outage on the word of one consenter', async () => {
     const clock = manualClock()
     const consenters = { names: new Set(['liar', 'a', 'b', 'c']), ...bftQuorum(4) }

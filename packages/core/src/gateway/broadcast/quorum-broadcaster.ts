@@ -141,7 +141,8 @@ class Answers {
     const answers = [
       ...this.successes.map(({ node, blockNumber }) => `${node}: ordered in block ${blockNumber}`),
       ...this.failures.map(({ node, error }) => `${node}: ${messageOf(error)}`),
-      ...[...silent].map((node) => `${node}: no answer`),
+      // After a quorum's refusal, nobody has waited for the rest.
+      ...(this.isRejectedByQuorum ? [] : [...silent].map((node) => `${node}: no answer`)),
     ]
     const summary = answers.join('; ') || 'none is running'
     const isUnknown = !this.isRejectedByQuorum && (this.isUncertain || silent.size > 0)
