@@ -493,6 +493,12 @@ describe('the word of a node that may lie', () => {
   const allActions = ({ findings }: ChannelStatus) =>
     findings.flatMap(({ steps, alternative }) => [...actions(steps), ...actions(alternative)])
 
+  it('does not ask for transactions while too many consenters have lost their votes', () => {
+    const status = assess({ 'orderer0.own': RESTORED, 'orderer0.a': RESTORED, 'orderer0.b': RESTORED }, BFT)
+    expect(status.findings.map(({ kind }) => kind)).toEqual(['state_lost', 'cannot_order'])
+    expect(status.findings[1]!.remedy).toMatch(/^follow the advice/)
+  })
+
   it('does not make orderers give up their chain, nor become unready', () => {
     const forged = { 'peer0.own': DOWN, 'peer0.a': { chain: FORK }, 'peer1.a': { chain: FORK } }
     for (const changes of [forged, { ...forged, 'peer0.own': { height: 7 } }, { ...forged, 'orderer0.a': { chain: FORK } }]) {

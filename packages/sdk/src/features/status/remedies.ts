@@ -3,7 +3,7 @@ import type { Advice, ChannelNode, ChannelObservation, FindingKind, RemedyStep }
 import { credible, cutOffFrom, differenceOf, isSilent, isWitnessed, namesOf, orders, selfOf } from './channel-status.ts'
 import { haltedProblem, REFUSALS, REPORTED_PROBLEMS } from './node-progress.ts'
 import type { OrderingStatus } from './node-status.ts'
-import { consenterStep, lossSteps, lostQuorumAdvice, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
+import { consenterStep, lossSteps, lostQuorum, lostQuorumAdvice, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
 import { commandStep, describeAdvice, whileStopped } from './remedy-steps.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
@@ -160,7 +160,8 @@ function stepsFor(
 }
 
 /** Returns what orderers that cannot order depend on. */
-function quorumNote(orderers: readonly ChannelNode[], { nodes, bft }: ChannelObservation): string {
+function quorumNote(orderers: readonly ChannelNode[], observation: ChannelObservation): string {
+  const { nodes, bft } = observation
   const consenters = nodes.filter(orders)
   const isAbsent = (node: ChannelNode): boolean =>
     !orderers.includes(node) &&
@@ -172,6 +173,7 @@ function quorumNote(orderers: readonly ChannelNode[], { nodes, bft }: ChannelObs
   if (orderers[0]!.hasExternalLog) return 'start the brokers that are down, or restore the connection to them; its log says more'
   if (absent.length > 0) return `solve the problem of ${absent.join(', ')} first`
   if (cutOff.length > 0) return `restore its connection to ${cutOff.join(', ')}`
+  if (lostQuorum(observation).length > 0) return 'follow the advice on the consenters that have lost blocks or votes'
   if (bft !== undefined && orderers[0]!.hasLostState) return 'submit some transactions, after which it votes again'
   return 'wait for an election; if the problem stays, its log and its /readyz say what it waits for'
 }
