@@ -62,10 +62,12 @@ function lacksOf(id: number, correct: Correct): string {
   const lacks = [
     ...[...elsewhere.values()].reverse(),
     ...missing.map((value) => `the batch of ${value}`),
-    ...short.map((votes) => {
-      const absent = consenters.filter((each) => !votes.some(({ signer }) => signer === each))
-      return `${nameOf(votes)} (${quorum - votes.length} more needed; none came from ${absent.join(', ')})`
-    }),
+    ...short
+      .filter((votes) => !elsewhere.has(nameOf(votes)))
+      .map((votes) => {
+        const absent = consenters.filter((each) => !votes.some(({ signer }) => signer === each))
+        return `${nameOf(votes)} (${quorum - votes.length} more needed; none came from ${absent.join(', ')})`
+      }),
     ...(current.some(([vote]) => vote!.step === 'proposal') ? [] : [`the proposal of ${leader}`]),
   ]
   return `is in round ${round}${lacks.length > 0 ? `, and lacks ${lacks.slice(0, MAX_LACKS).join(', and ')}` : ''}`
