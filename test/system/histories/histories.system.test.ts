@@ -1,3 +1,4 @@
+// @module-tag extended
 // Runs random histories of complete networks, and checks them against a simple model. A seed determines the network, the client calls and
 // the faults; their interleaving depends on the machine.
 import { describe, expect, it } from 'vitest'

@@ -1,3 +1,4 @@
+// @module-tag extended
 // The rules that need a proxy, against planted bugs in plugins on a real server.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Height, StateError } from '@heddle/api/state-db'

@@ -1,3 +1,4 @@
+// @module-tag extended
 // Follows Getting started and each tutorial from its first page to its last, in a project outside the repository.
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
