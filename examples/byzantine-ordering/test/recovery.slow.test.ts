@@ -12,8 +12,9 @@ import jolteon from '../src/jolteon.ts'
 import simplex from '../src/simplex.ts'
 
 const QUICK: BftOptions = { roundTimeout: 600, heartbeat: 20, outcomeTimeout: 300_000 }
-/** No round times out, so a consenter that waits for an absent leader fails the test. */
-const PATIENT: BftOptions = { roundTimeout: 1_000_000, censorshipTimeout: 2_000_000, heartbeat: 20 }
+/** A client outlasts a few repetitions of lost votes, but not a round that waits for an absent leader. */
+const PATIENT: BftOptions = { ...QUICK, roundTimeout: 60_000, censorshipTimeout: 120_000 }
+const timeouts = { submit: 55_000 }
 const chaincode = defineChaincode({ put: (stub, key = '') => stub.putState(key, Buffer.from(key)) })
 
 describe.each(Object.entries({ simplex, jolteon }))('%s', (_, plugin) => {
@@ -66,7 +67,8 @@ describe.each(Object.entries({ simplex, jolteon }))('%s', (_, plugin) => {
 
   async function growTo(network: Network, height: number): Promise<void> {
     const channel = network.channel('main')
-    while (channel.height < height) await network.gateway('Org1').contract('store').submit('put', `${channel.height}`)
+    while (channel.height < height)
+      await network.gateway('Org1', { timeouts }).contract('store').submit('put', `${channel.height}`)
     await expect.poll(() => network.orderers.map((each) => each.height('main'))).toEqual(Array(4).fill(channel.height))
   }
 
