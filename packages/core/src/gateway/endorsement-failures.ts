@@ -8,7 +8,7 @@ import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
 import { EndorseError, type EndorseStage, type ErrorDetail } from '@heddle/client/internal/gateway/errors'
 import type { DirectoryPeer, EndorserEndpoint } from '../node/directory.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
-import type { EndorsementDifference } from './endorsement-difference.ts'
+import { type EndorsementDifference, endorsementDifference } from './endorsement-difference.ts'
 import type { Candidate } from './endorsement-plan.ts'
 import {
   ChaincodeResponseError,
@@ -146,12 +146,32 @@ const DIFFERS: Readonly<Record<EndorsementDifference['kind'], string>> = {
   other: 'the results',
 }
 
+/** @param difference that between the first endorser and the first that differs from it */
 export function disagreementError(
-  call: ProposalCall,
+  { transactionId }: ProposalCall,
   endorsed: readonly Endorsed[],
   difference: EndorsementDifference,
 ): EndorseError {
-  const { kind, namespace, collection, key, first, second } = difference
+  const first = endorsed[0]!.response.payload
+  return new EndorseError('ENDORSERS_DISAGREE', describeDifference(transactionId, difference), {
+    transactionId,
+    difference,
+    endorsers: endorsed.map(({ candidate }) => candidate.endpoint.node),
+    details: endorsed
+      .filter(({ response }) => Buffer.compare(response.payload, first) !== 0)
+      .map(({ candidate: { endpoint }, response }) => ({
+        node: endpoint.node,
+        mspId: endpoint.mspId,
+        code: 'ENDORSERS_DISAGREE',
+        message: describeDifference(transactionId, endorsementDifference(first, response.payload)),
+      })),
+  })
+}
+
+function describeDifference(
+  transactionId: string,
+  { kind, namespace, collection, key, first, second }: EndorsementDifference,
+): string {
   const location =
     collection === undefined
       ? key === undefined
@@ -159,20 +179,7 @@ export function disagreementError(
         : ` key ${JSON.stringify(key)}`
       : `, private collection ${collection}, the key with hash ${key}`
   const where = namespace === undefined ? '' : ` of ${namespace}${location}`
-  const message = `endorsers of ${call.transactionId} disagree in ${DIFFERS[kind]}${where}: ${first} against ${second}`
-  return new EndorseError('ENDORSERS_DISAGREE', message, {
-    transactionId: call.transactionId,
-    difference,
-    endorsers: endorsed.map(({ candidate }) => candidate.endpoint.node),
-    details: endorsed
-      .filter(({ response }) => Buffer.compare(response.payload, endorsed[0]!.response.payload) !== 0)
-      .map(({ candidate: { endpoint } }) => ({
-        node: endpoint.node,
-        mspId: endpoint.mspId,
-        code: 'ENDORSERS_DISAGREE',
-        message,
-      })),
-  })
+  return `endorsers of ${transactionId} disagree in ${DIFFERS[kind]}${where}: ${first} against ${second}`
 }
 
 export function endorseFailedError(call: ProposalCall, stage: EndorseStage, failures: readonly Failed[]): EndorseError {

@@ -8,6 +8,7 @@ import { type ChaincodeEvent } from '@heddle/client'
 import {
   type ChaincodeStub,
   createNetwork,
+  defineChaincode,
   EndorseError,
   fileCheckpointer,
   inMemoryCheckpointer,
@@ -229,6 +230,22 @@ describe('gateway calls', () => {
       code: 'ENDORSERS_DISAGREE',
       data: { difference: { kind: 'write', namespace: 'random', key: 'dice' } },
     })
+  })
+
+  it('describe each disagreeing endorser by its own value', async () => {
+    let calls = 0
+    const chaincode = defineChaincode({ count: (stub) => stub.putState('count', `value${++calls}`) })
+    const organizations = ['Org1', 'Org2', 'Org3']
+    const endorsement = "AND('Org1MSP.peer', 'Org2MSP.peer', 'Org3MSP.peer')"
+    await using three = await createNetwork({ organizations, chaincodes: { counter: { chaincode, endorsement } } })
+    const error = await three
+      .gateway('Org1')
+      .contract('counter')
+      .submit('count')
+      .catch((thrown: unknown) => thrown)
+    if (!(error instanceof EndorseError)) throw error
+    const values = error.data.details!.map(({ message }) => message.split(' against ')[1])
+    expect(new Set(values).size).toBe(2)
   })
 
   it('commit a transaction with too few endorsements as invalid', async () => {
