@@ -124,12 +124,17 @@ async function scanPage(source: AsyncIterable<KeyedValue>, words: readonly strin
   let bytes = 0
   for await (const entry of source) {
     const { key, value } = entry
-    if (key[0] === '\0' && words.every((word) => key.includes(`\0${word}`) || key.includes(` ${word}`))) entries.push(entry)
+    if (hasParts(key, words)) entries.push(entry)
     bytes += key.length * words.length + value.length
     if (++statistics.examined === MAX_SCANNED_ENTRIES || entries.length === size || bytes > MAX_PAGE_BYTES)
       return { entries, bookmark: bookmarkAfter(entry), statistics }
   }
   return { entries, bookmark: undefined, statistics }
+}
+
+/** Returns whether a key is a composite one in which each word begins a part, or a word in a part. */
+export function hasParts(key: string, words: readonly string[]): boolean {
+  return key[0] === '\0' && words.every((word) => key.includes(`\0${word}`) || key.includes(` ${word}`))
 }
 
 const bookmarkAfter = ({ key }: KeyedValue): string => Buffer.from(key).toString('base64url')

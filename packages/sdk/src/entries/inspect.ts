@@ -17,6 +17,7 @@ export {
 } from '@heddle/core/internal/endorse/state-pages'
 export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
 export { type Collection, isCollectionMember, readCollection } from '@heddle/core/internal/private-data/collections'
+export type { BlockMatches, BlockQuery } from '../inspect/block-search.ts'
 export { actionOf, blockSummary, invocationOf } from '../inspect/block-view.ts'
 export {
   CONFIG_VALUE_TYPES,

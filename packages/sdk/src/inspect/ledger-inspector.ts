@@ -6,6 +6,7 @@ import { BoundedMap } from '@heddle/api/utilities'
 import { listState } from '@heddle/core/internal/endorse/state-pages'
 import { LEGACY_LIFECYCLE_NAMESPACE, readDefinition } from '@heddle/core/internal/lifecycle/definitions'
 import { metadataKey, NAMESPACES } from '@heddle/core/internal/lifecycle/state-layout'
+import { type BlockMatches, type BlockQuery, searchBlocks } from './block-search.ts'
 import { blockSummary, blockView, codeOf, transactionSummary } from './block-view.ts'
 import { explainFailure } from './failure.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
@@ -108,6 +109,11 @@ export class LedgerInspector {
       await budget.spend(block.dataBytes)
     }
     return { transactions, next: blockNumber > first || txNumber > 0 ? { blockNumber, txNumber } : undefined }
+  }
+
+  /** Searches at most 500 blocks or 20,000 transactions for the start of an ID, and for deleted keys. */
+  search(query: BlockQuery): Promise<BlockMatches> {
+    return searchBlocks(this.ledger, query)
   }
 
   /** Returns the definition of a chaincode with its policies and collections, or undefined if it has none. */

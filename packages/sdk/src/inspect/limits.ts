@@ -29,7 +29,7 @@ export const CHANGE_STEPS = 64
 /** The work for each byte of a lifecycle message. The text of a policy repeats a principal for each rule of a few bytes. */
 export const LIFECYCLE_BYTE_STEPS = 256
 
-/** The report of conflicting keys covers the latest blocks, up to whichever of these limits is reached first. */
+/** The report of conflicting keys and a search cover the latest blocks, up to whichever of these limits is reached first. */
 export const MAX_REPORT_BLOCKS = 500
 export const MAX_REPORT_TRANSACTIONS = 20_000
 export const MAX_REPORT_CONFLICTS = 200
