@@ -47,5 +47,6 @@ it('the routes for state refuse a collection of which the peer lacks a value, an
   expect(await (await api('search?q=tea')).json()).toEqual({
     matches: [{ kind: 'key', chaincode: 'shop', key: 'tea' }],
     unfinished: [{ chaincode: 'shop', collection: 'prices', parts: 'tea' }],
+    gaps: [],
   })
 })

@@ -300,9 +300,12 @@ describe('the explorer of a development network', () => {
     await contract().submit('bid')
     const page = await open('/search?q=Quent')
     await section(page, 'Current value').getByText('asset1 › Quentin').waitFor()
-    for (const user of ['Org3/admin', 'Org1/client']) {
+    for (const [user, ...texts] of [
+      ['Org3/admin', 'No block, transaction or key matches', 'Private collections that you may not read were not searched'],
+      ['Org1/client', 'No block or transaction matches', 'Keys were not searched, because only administrators of Org1MSP'],
+    ]) {
       await page.goto(`${server.url}/channels/main/search?q=Quent&as=${user}`)
-      await seeText(page, 'No block, transaction or key matches')
+      for (const text of texts) await seeText(page, text)
     }
   })
 

@@ -1,5 +1,6 @@
+import { randomUUID } from 'node:crypto'
 import { type Caller, type CallerOf, type ContractFunction, contractMetadata, openState } from '@heddle/rest'
-import { type IdentityView, identityView } from '@heddle/sdk/inspect'
+import { type IdentityView, type InspectedLedger, identityView } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifySchema } from 'fastify'
 import type { ActivityMeter } from './activity.ts'
 import { search } from './search.ts'
@@ -31,6 +32,15 @@ export interface MetadataView {
   readonly functions: readonly ContractFunction[]
   readonly schemas: Readonly<Record<string, unknown>>
   readonly tables: readonly TableView[]
+  /** Why the chaincode has given no metadata, if it has not. */
+  readonly missing: string | undefined
+}
+
+/** What the pages poll to notice that they are outdated. */
+export interface Pulse {
+  readonly height: number
+  /** Changes whenever the ledger is opened again. A development network may then have other blocks with the same numbers. */
+  readonly opening: string
 }
 
 export interface RouteDeps {
@@ -54,6 +64,7 @@ interface InChaincode {
 /** The routes that the pages need besides those of the REST gateway. They are not a public interface. */
 export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users, warning }: RouteDeps): void {
   const hidden = { schema: HIDDEN }
+  const openings = new WeakMap<InspectedLedger, string>()
 
   app.get('/session', hidden, async (request): Promise<Session> => {
     const caller = callerOf(request)
@@ -67,6 +78,12 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
       users: users(caller),
       warning,
     }
+  })
+
+  app.get<InChannel>('/channels/:channel/pulse', hidden, async (request): Promise<Pulse> => {
+    const { ledger } = callerOf(request).inspect(request.params.channel, 'qscc/GetChainInfo')
+    if (!openings.has(ledger)) openings.set(ledger, randomUUID())
+    return { height: ledger.height, opening: openings.get(ledger)! }
   })
 
   app.get<InChannel>('/channels/:channel/network', hidden, async (request) => {
@@ -84,12 +101,10 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
 
   app.get<InChaincode>('/channels/:channel/chaincodes/:chaincode/metadata', hidden, async (request): Promise<MetadataView> => {
     const { channel, chaincode } = request.params
-    const {
-      functions = [],
-      schemas = {},
-      tables = [],
-    } = (await contractMetadata(callerOf(request).gateway(), channel, chaincode)) ?? {}
-    return { functions, schemas, tables: tableViews(tables) }
+    let missing: string | undefined
+    const metadata = await contractMetadata(callerOf(request).gateway(), channel, chaincode, (reason) => (missing = reason))
+    const { functions = [], schemas = {}, tables = [] } = metadata ?? {}
+    return { functions, schemas, tables: tableViews(tables), missing }
   })
 
   app.post<InChaincode & { Body: RowQuery }>(
@@ -102,10 +117,11 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
     },
   )
 
-  const querystring = { type: 'object', required: ['q'], properties: { q: { type: 'string', minLength: 1, maxLength: 1024 } } }
-  app.get<InChannel & { Querystring: { q: string } }>(
+  const properties = { q: { type: 'string', minLength: 1, maxLength: 1024 }, before: { type: 'integer', minimum: 0 } }
+  const querystring = { type: 'object', required: ['q'], properties }
+  app.get<InChannel & { Querystring: { q: string; before?: number } }>(
     '/channels/:channel/search',
     { schema: { ...HIDDEN, querystring } },
-    async (request) => search(callerOf(request), request.params.channel, request.query.q),
+    async (request) => search(callerOf(request), request.params.channel, request.query.q, request.query.before),
   )
 }

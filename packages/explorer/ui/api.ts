@@ -45,15 +45,22 @@ export function adoptLinkedUser(): void {
   history.replaceState(null, '', url)
 }
 
-/**
- * @param body makes it a POST request. A string is JSON text, which keeps the digits of its numbers.
- * @throws ApiError
- */
-export async function request<T>(path: string, body?: unknown, user = credential('user')): Promise<T> {
+interface Sending {
+  /** Makes it a POST request. A string is JSON text, which keeps the digits of its numbers. */
+  readonly body?: unknown
+  readonly user?: string | null
+  readonly headers?: Readonly<Record<string, string>>
+  readonly signal?: AbortSignal | undefined
+}
+
+/** @throws ApiError */
+export async function request<T>(path: string, { body, user = credential('user'), headers, signal }: Sending = {}): Promise<T> {
   const token = credential('token')
   const response = await fetch(`/api${path}`, {
     ...(body === undefined ? {} : { method: 'POST', body: typeof body === 'string' ? body : JSON.stringify(body) }),
+    signal: signal ?? null,
     headers: {
+      ...headers,
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
       ...(user === null ? {} : { 'heddle-user': user }),
@@ -69,18 +76,22 @@ interface Loading {
   /** Whether the data never changes once it exists. */
   readonly isImmutable?: boolean
   readonly body?: unknown
+  readonly timeoutMs?: number
   readonly enabled?: boolean
 }
 
-export function useApi<T>(path: string, { every, isImmutable, body, enabled }: Loading = {}) {
+export function useApi<T>(path: string, { every, isImmutable, body, timeoutMs, enabled }: Loading = {}) {
   return useQuery<T>({
-    queryKey: [every === undefined ? 'on-commit' : 'periodic', path, body],
-    queryFn: () => request<T>(path, body),
+    queryKey: [isImmutable ? 'immutable' : every === undefined ? 'on-commit' : 'periodic', path, body],
+    queryFn: () => request<T>(path, { body, signal: timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs) }),
     refetchInterval: every,
     staleTime: isImmutable ? 'static' : 0,
     enabled,
   })
 }
+
+/** For data that describes the present moment. A server that hangs would otherwise leave the last answer standing. */
+export const LIVE = { every: 1_000, timeoutMs: 5_000 } as const
 
 export function useSession() {
   return useApi<Session>('/session', { every: 10_000 })

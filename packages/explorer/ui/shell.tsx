@@ -17,29 +17,18 @@ import {
   useMantineColorScheme,
 } from '@mantine/core'
 import { useDisclosure, useHotkeys } from '@mantine/hooks'
-import { type ReactNode, useEffect, useRef } from 'react'
+import { type ReactNode, useRef } from 'react'
 import { Link, useLocation, useParams } from 'wouter'
-import { ApiError, credential, queries, setCredential, useApi, usePaths, useSession, withQuery } from './api.ts'
+import { ApiError, credential, setCredential, useApi, usePaths, useSession, withQuery } from './api.ts'
 import { UserSelect } from './components/user-select.tsx'
 import logo from './logo.svg'
+import { usePulse } from './pulse.ts'
 
-const POLL_INTERVAL_MS = 1_000
-
-/** The frame of every page. It polls the channel's height, and reloads the page's data when that changes. */
+/** The frame of every page. */
 export function Shell({ children }: { readonly children: ReactNode }) {
-  const { root } = usePaths()
   const session = useSession().data!
-  const channel = useApi<ChannelView>(root, { every: POLL_INTERVAL_MS })
+  const { data: pulse, error } = usePulse()
   const [isOpen, { toggle, close }] = useDisclosure()
-  const isDisconnected = channel.error !== null && !(channel.error instanceof ApiError)
-  const seen = useRef<string>(undefined)
-  const state = channel.data && `${channel.data.height} ${isDisconnected}`
-  useEffect(() => {
-    // Requests in flight are left to finish. On a busy channel, each would otherwise be canceled by the next block.
-    if (seen.current !== undefined && !isDisconnected)
-      void queries.invalidateQueries({ queryKey: ['on-commit'] }, { cancelRefetch: false })
-    seen.current = state
-  }, [state, isDisconnected])
   return (
     <AppShell header={{ height: 60 }} navbar={{ width: 230, breakpoint: 'sm', collapsed: { mobile: !isOpen } }} padding="md">
       <AppShell.Header>
@@ -57,7 +46,7 @@ export function Shell({ children }: { readonly children: ReactNode }) {
           <SearchBox />
           <Text size="sm" c="dimmed" ml="auto" visibleFrom="md" flex="none">
             {session.node ?? 'Ledger folder'}
-            {channel.data && ` · ${channel.data.height.toLocaleString('en')} blocks`}
+            {pulse && error === null && ` · ${pulse.height.toLocaleString('en')} blocks`}
           </Text>
         </Group>
       </AppShell.Header>
@@ -67,9 +56,14 @@ export function Shell({ children }: { readonly children: ReactNode }) {
       <AppShell.Main id="content">
         <Container size="lg" p={0}>
           <Stack>
-            {isDisconnected && (
+            {error !== null && !(error instanceof ApiError) && (
               <Alert className="bad" color="red" title="Disconnected">
                 The server does not respond. The page shows what it had, and continues when the server is back.
+              </Alert>
+            )}
+            {pulse && error instanceof ApiError && (
+              <Alert className="bad" color="red" title="The channel is not available">
+                The peer may have stopped. The page continues when it is back. ({error.message})
               </Alert>
             )}
             {session.warning !== undefined && (

@@ -58,26 +58,32 @@ interface Transaction {
   readonly 'x-transient'?: readonly { readonly name: string; readonly required?: unknown; readonly schema?: unknown }[]
 }
 
-/** Queries a chaincode's metadata. Returns undefined if it has none or too much, or if the query fails. */
+/**
+ * Queries a chaincode's metadata. Returns undefined if it has none or too much, or if the query fails.
+ *
+ * @param onMissing is told why. A chaincode without metadata cannot be told from one that fails.
+ */
 export async function contractMetadata(
   gateway: Gateway,
   channel: string,
   chaincode: string,
+  onMissing?: (reason: string) => void,
 ): Promise<ContractMetadata | undefined> {
+  const missing = (reason: string): undefined => void onMissing?.(reason)
   let bytes: Uint8Array
   try {
     bytes = await gateway.channel(channel).contract(chaincode, SYSTEM_CONTRACT).evaluate('GetMetadata')
   } catch (error) {
-    if (error instanceof HeddleError) return undefined
+    if (error instanceof HeddleError) return missing(error.message)
     throw error
   }
-  if (bytes.length > MAX_METADATA_BYTES) return undefined
+  if (bytes.length > MAX_METADATA_BYTES) return missing('its metadata is too large')
   try {
     const document = JSON.parse(Buffer.from(bytes).toString()) as Document
-    return isTooDeep(document) ? undefined : parseMetadata(document)
+    return isTooDeep(document) ? missing('its metadata is nested too deeply') : parseMetadata(document)
   } catch {
     // A chaincode without the contract API may answer any function with anything.
-    return undefined
+    return missing('its answer is not the metadata of a contract')
   }
 }
 

@@ -4,10 +4,19 @@ import { Badge, Box, Group, Paper, Text } from '@mantine/core'
 import { Data } from './fields.tsx'
 import { Note } from './value.tsx'
 
+interface NetworkDiagramProps {
+  readonly channel: ChannelView
+  readonly nodes: readonly AssessedNode[]
+  /** Whether the peer that has described the nodes no longer answers. */
+  readonly isOutdated: boolean
+}
+
 /** The ordering service and the organizations of a channel, with the height of each node. A ledger folder knows no nodes. */
-export function NetworkDiagram({ channel, nodes }: { readonly channel: ChannelView; readonly nodes: readonly AssessedNode[] }) {
+export function NetworkDiagram({ channel, nodes, isOutdated }: NetworkDiagramProps) {
   const list = (role: AssessedNode['role'], mspId: string) =>
-    nodes.filter((node) => node.role === role && node.mspId === mspId).map((node) => <NodeCard key={node.name} node={node} />)
+    nodes
+      .filter((node) => node.role === role && node.mspId === mspId)
+      .map((node) => <NodeCard key={node.name} node={node} isOutdated={isOutdated} />)
   return (
     <Box>
       <Paper withBorder p="sm" w="fit-content" maw="100%" mx="auto" bg="var(--page)">
@@ -52,17 +61,22 @@ function Organization({ mspId, nodes }: { readonly mspId: string; readonly nodes
   )
 }
 
-function NodeCard({ node: { name, height, behind, isLeader, problem, isClaim } }: { readonly node: AssessedNode }) {
-  const state = height === undefined ? 'down' : (problem ?? (behind === 0 ? 'in sync' : `${behind} behind`))
+function NodeCard({ node, isOutdated }: { readonly node: AssessedNode; readonly isOutdated: boolean }) {
+  const { name, height, behind, isLeader, problem, isClaim } = node
+  const reported = height === undefined ? 'down' : (problem ?? (behind === 0 ? 'in sync' : `${behind} behind`))
+  const state = isOutdated ? 'unknown' : isClaim ? `${reported} (claimed)` : reported
+  const isGood = !isOutdated && height !== undefined && problem === undefined
   return (
     <Paper withBorder px="sm" py={6} data-node={name}>
       <Group gap={6}>
         <Data>{name}</Data>
-        {isLeader && <Badge size="xs">leader</Badge>}
+        {isLeader && !isOutdated && <Badge size="xs">leader</Badge>}
       </Group>
       <Group gap={6} justify="space-between" mt={4}>
-        <Note>{height === undefined ? 'no answer' : `height ${height.toLocaleString('en')}`}</Note>
-        <span className={`status ${problem === undefined ? 'good' : 'bad'}`}>{isClaim ? `${state} (claimed)` : state}</span>
+        <Note>
+          {height === undefined ? 'no answer' : `${isOutdated ? 'last height' : 'height'} ${height.toLocaleString('en')}`}
+        </Note>
+        <span className={`status ${isGood ? 'good' : 'bad'}`}>{state}</span>
       </Group>
     </Paper>
   )

@@ -5,6 +5,7 @@ import { Link, useParams, useSearchParams } from 'wouter'
 import { useApi, usePaths, withQuery } from '../api.ts'
 import { bytesText, Data, Identity, Status, Time, To } from '../components/fields.tsx'
 import { Facts, Loaded, Page, Rows, Section } from '../components/page.tsx'
+import { Note } from '../components/value.tsx'
 
 const PAGE_ROWS = 25
 /** The size of the server's pages. */
@@ -27,9 +28,15 @@ export function BlocksPage() {
     <Page title="Blocks" aside={steps}>
       <Paper withBorder p="md">
         <Loaded query={blocks}>{(list) => <BlockRows blocks={list} />}</Loaded>
+        <MissingBlocks />
       </Paper>
     </Page>
   )
+}
+
+function MissingBlocks() {
+  const { firstBlock = 0 } = useApi<ChannelView>(usePaths().root).data ?? {}
+  return firstBlock > 0 && <Note>This peer lacks the blocks before {firstBlock}.</Note>
 }
 
 export function BlockRows({ blocks }: { readonly blocks: readonly BlockSummary[] }) {
@@ -123,6 +130,7 @@ export function TransactionsPage() {
     <Page title="Transactions" aside={steps}>
       <Paper withBorder p="md">
         <Loaded query={page}>{({ transactions }) => <TransactionRows transactions={transactions} />}</Loaded>
+        <MissingBlocks />
       </Paper>
     </Page>
   )

@@ -1,20 +1,40 @@
 import type { ContractFunction, ResultView } from '@heddle/rest'
 import type { ChaincodeView } from '@heddle/sdk/inspect'
-import { Autocomplete, Button, Group, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
-import { useMutation } from '@tanstack/react-query'
-import { type FormEvent, useMemo, useState } from 'react'
-import { ApiError, request, useApi, useMetadata, usePaths, useSession } from '../api.ts'
+import {
+  Alert,
+  Autocomplete,
+  Button,
+  Group,
+  NativeSelect,
+  Paper,
+  SimpleGrid,
+  Stack,
+  Text,
+  Textarea,
+  TextInput,
+} from '@mantine/core'
+import { type UseMutationResult, useMutation } from '@tanstack/react-query'
+import { type FormEvent, type MouseEvent, useMemo, useState } from 'react'
+import { ApiError, queries, request, useApi, useMetadata, usePaths, useSession } from '../api.ts'
 import { Data, Status, To } from '../components/fields.tsx'
 import { Empty, ErrorMessage, Facts, Loaded, Page, Section } from '../components/page.tsx'
 import { readField, readFields, SchemaField } from '../components/schema-field.tsx'
 import { UserSelect } from '../components/user-select.tsx'
-import { Value } from '../components/value.tsx'
+import { Note, Value } from '../components/value.tsx'
 import { type Field, MAX_FIELDS, SchemaReader } from '../schema.ts'
 
 interface Outcome {
-  readonly result: ResultView
+  readonly result?: ResultView
   /** For a transaction. */
   readonly transactionId?: string
+}
+
+interface Call {
+  readonly path: string
+  readonly body: object
+  readonly user: string
+  /** Only a transaction has one. With it, the same call can be sent again and still commits at most once. */
+  readonly idempotencyKey: string | undefined
 }
 
 export function CallPage() {
@@ -54,28 +74,32 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
     ...Array.from({ length: added }, (_, index) => `Argument ${declared.length + index + 1}`),
   ]
   const call = useMutation({
-    mutationFn: (form: FormData) => {
-      const lines = String(form.get('transient')).split('\n').filter(Boolean)
-      const transient = Object.fromEntries([
-        ...lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=?/, '')]),
-        ...readFields(form, 'transient-key', transientKeys),
-      ])
-      const args = parameters.flatMap(
-        (each, index) =>
-          (typeof each === 'string' ? form.get(`argument-${index}`) : readField(form, `argument-${index}`, each)) ?? [],
-      )
-      const path = `${paths.chaincode(chaincode)}/${form.get('verb')}/${encodeURIComponent(name)}`
-      return request<Outcome>(path, { args, transient }, String(form.get('user')))
-    },
+    mutationFn: ({ path, body, user, idempotencyKey }: Call) =>
+      request<Outcome>(path, { body, user, headers: idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey } }),
   })
   // Not a form action, which would clear the fields.
   const send = (event: FormEvent<HTMLFormElement>) => {
     event.preventDefault()
-    call.mutate(new FormData(event.currentTarget, (event.nativeEvent as SubmitEvent).submitter))
+    // The buttons are disabled only after the next rendering.
+    if (queries.isMutating() > 0) return
+    const form = new FormData(event.currentTarget, (event.nativeEvent as SubmitEvent).submitter)
+    const lines = String(form.get('transient')).split('\n').filter(Boolean)
+    const transient = Object.fromEntries([
+      ...lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=?/, '')]),
+      ...readFields(form, 'transient-key', transientKeys),
+    ])
+    const args = parameters.flatMap(
+      (each, index) =>
+        (typeof each === 'string' ? form.get(`argument-${index}`) : readField(form, `argument-${index}`, each)) ?? [],
+    )
+    const verb = form.get('verb')
+    call.mutate({
+      path: `${paths.chaincode(chaincode)}/${verb}/${encodeURIComponent(name)}`,
+      body: { args, transient },
+      user: String(form.get('user')),
+      idempotencyKey: verb === 'submit' ? crypto.getRandomValues(new Uint32Array(4)).join('-') : undefined,
+    })
   }
-  const transactionId =
-    call.data?.transactionId ??
-    (call.error instanceof ApiError && call.error.problem.blockNumber ? call.error.problem.transactionId : undefined)
   return (
     <>
       <Paper component="form" onSubmit={send} withBorder p="md" style={{ wordBreak: 'break-word' }}>
@@ -136,30 +160,57 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
             <Button type="submit" name="verb" value="evaluate" variant="default" disabled={call.isPending}>
               Evaluate
             </Button>
-            <Button type="submit" name="verb" value="submit" disabled={call.isPending}>
+            <Button type="submit" name="verb" value="submit" disabled={call.isPending} onClick={ignoreSecondClick}>
               Submit
             </Button>
           </Group>
         </Stack>
       </Paper>
-      <div aria-live="polite">
-        {(call.isSuccess || call.isError) && (
-          <Section title="Outcome" aside={call.data?.transactionId && <Status status="VALID" />}>
-            {call.error && <ErrorMessage error={call.error} />}
-            <Facts
-              facts={{
-                Transaction: typeof transactionId === 'string' && (
-                  <To href={paths.transaction(transactionId)}>
-                    <Data>{transactionId}</Data>
-                  </To>
-                ),
-                Result: call.data && <Value value={call.data.result} />,
-              }}
-            />
-          </Section>
-        )}
-      </div>
+      <div aria-live="polite">{(call.isSuccess || call.isError) && <CallOutcome call={call} />}</div>
     </>
+  )
+}
+
+/** A fast network can answer between the two clicks of a double click. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault()
+}
+
+function CallOutcome({ call: { data, error, variables, mutate } }: { readonly call: UseMutationResult<Outcome, Error, Call> }) {
+  const paths = usePaths()
+  const problem = error instanceof ApiError ? error.problem : undefined
+  const isTransaction = variables!.idempotencyKey !== undefined
+  const isUnknown = isTransaction && error !== null && (problem === undefined || problem.duty === 'ask-status')
+  const transactionId = data?.transactionId ?? (problem?.blockNumber ? problem.transactionId : undefined)
+  return (
+    <Section title="Outcome" aside={data?.transactionId && <Status status="VALID" />}>
+      {isUnknown ? (
+        <Alert className="bad" color="red" title="The outcome is unknown" style={{ overflowWrap: 'anywhere' }}>
+          <Text size="sm" mb="xs">
+            The transaction may have been committed ({problem?.detail ?? 'the response was lost'}). Sending this call again
+            commits it at most once, whereas Submit creates another transaction.
+          </Text>
+          <Button variant="default" size="xs" onClick={() => mutate(variables!)}>
+            Send it again
+          </Button>
+        </Alert>
+      ) : (
+        error && <ErrorMessage error={error} />
+      )}
+      <Facts
+        facts={{
+          Transaction: typeof transactionId === 'string' && (
+            <To href={paths.transaction(transactionId)}>
+              <Data>{transactionId}</Data>
+            </To>
+          ),
+          Result: data?.result && <Value value={data.result} />,
+        }}
+      />
+      {data && !isTransaction && (
+        <Note>The call was only evaluated, so nothing was saved. To save its changes, choose Submit.</Note>
+      )}
+    </Section>
   )
 }
 

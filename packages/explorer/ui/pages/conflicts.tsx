@@ -3,6 +3,7 @@ import { Group, Paper, Progress, Stack, Text } from '@mantine/core'
 import { useApi, usePaths } from '../api.ts'
 import { Key, Version } from '../components/fields.tsx'
 import { Loaded, Page, Rows } from '../components/page.tsx'
+import { Note } from '../components/value.tsx'
 
 export function ConflictsPage() {
   // The report reads many blocks, so it does not follow each commit.
@@ -31,7 +32,7 @@ export function ConflictsPage() {
               </Text>
               <Rows
                 rows={keys}
-                empty="No key has caused a conflict in these blocks."
+                empty={conflicts === 0 ? 'No key has caused a conflict in these blocks.' : 'No key was found.'}
                 columns={{
                   Key: (key) => <Key of={key} />,
                   Conflicts: ({ count }) => (
@@ -43,10 +44,19 @@ export function ConflictsPage() {
                   'Latest loser': ({ latest }) => <Version at={latest} />,
                 }}
               />
+              <Unexplained count={keys.reduce((rest, { count }) => rest - count, conflicts)} />
             </Paper>
           </Stack>
         )}
       </Loaded>
     </Page>
+  )
+}
+
+function Unexplained({ count }: { readonly count: number }) {
+  return (
+    count > 0 && (
+      <Note>The key of {count} of these conflicts was not found, because its change is too far back or has expired.</Note>
+    )
   )
 }

@@ -4,7 +4,7 @@ import { useParams, useSearchParams } from 'wouter'
 import { ApiError, useApi, usePaths, withQuery } from '../api.ts'
 import { Data, KeyPurpose, KeyText, Time, To, Version } from '../components/fields.tsx'
 import { Empty, Facts, Loaded, Page, Section } from '../components/page.tsx'
-import { Value, ValueChange } from '../components/value.tsx'
+import { Note, Value, ValueChange } from '../components/value.tsx'
 import { Step } from './blocks.tsx'
 import { ForAdministrators } from './state.tsx'
 
@@ -80,36 +80,49 @@ function History({
   readonly bookmark: string | undefined
 }) {
   const paths = usePaths()
-  // One change more than is shown, because it is what the oldest one changed.
-  const history = useApi<HistoryPageView>(withQuery(`${path}/history`, { key: name, bookmark, limit: PAGE_CHANGES + 1 }))
+  const pageAt = (start: string | undefined, limit: number) => withQuery(`${path}/history`, { key: name, bookmark: start, limit })
+  const history = useApi<HistoryPageView>(pageAt(bookmark, PAGE_CHANGES))
+  const next = history.data?.bookmark
+  // The oldest change on this page has changed the first value of the next one.
+  const rest = useApi<HistoryPageView>(pageAt(next, 1), { enabled: next !== undefined }).data?.changes
+  const older = next === undefined ? [] : rest
   return (
     <Loaded query={history}>
-      {({ changes }) => (
-        <Stack>
-          {changes.length === 0 && <Empty>This peer knows no change of the key.</Empty>}
-          {changes.slice(0, PAGE_CHANGES).map(({ transactionId, timestamp, value }, index) => (
-            <div key={transactionId}>
-              <Group justify="space-between" fz="sm" mb={4}>
-                <To href={paths.transaction(transactionId)}>
-                  <Data length={16}>{transactionId}</Data>
-                </To>
-                <Time time={timestamp} />
-              </Group>
-              <ValueChange before={changes[index + 1]?.value ?? null} after={value} />
-            </div>
-          ))}
-          <Group gap="xs">
-            <Step label="Latest" href={bookmark && withQuery(`${path}/value`, { key: name })} />
-            <Step
-              label="Older"
-              href={
-                changes[PAGE_CHANGES] &&
-                withQuery(`${path}/value`, { key: name, bookmark: changes[PAGE_CHANGES - 1]!.transactionId })
-              }
-            />
-          </Group>
-        </Stack>
-      )}
+      {({ changes, firstBlock }) => {
+        const isOldest = older?.length === 0
+        /** Returns null if the key had no value before a change, and undefined if that is not known. */
+        const valueBefore = (index: number) => {
+          const previous = changes[index + 1] ?? older?.[0]
+          return previous === undefined ? (isOldest && firstBlock === undefined ? null : undefined) : (previous.value ?? null)
+        }
+        return (
+          <Stack>
+            {changes.length === 0 && <Empty>This peer knows no change of the key.</Empty>}
+            {changes.map(({ transactionId, timestamp, value }, index) => {
+              const before = valueBefore(index)
+              return (
+                <div key={transactionId}>
+                  <Group justify="space-between" fz="sm" mb={4}>
+                    <To href={paths.transaction(transactionId)}>
+                      <Data length={16}>{transactionId}</Data>
+                    </To>
+                    <Time time={timestamp} />
+                  </Group>
+                  {value === undefined && <Note>The key was deleted.</Note>}
+                  {before === undefined ? value && <Value value={value} /> : <ValueChange before={before} after={value} />}
+                </div>
+              )
+            })}
+            {isOldest && firstBlock !== undefined && (
+              <Note>This peer lacks the blocks before {firstBlock}, so earlier changes may be missing.</Note>
+            )}
+            <Group gap="xs">
+              <Step label="Latest" href={bookmark && withQuery(`${path}/value`, { key: name })} />
+              <Step label="Older" href={!isOldest && withQuery(`${path}/value`, { key: name, bookmark: next })} />
+            </Group>
+          </Stack>
+        )
+      }}
     </Loaded>
   )
 }

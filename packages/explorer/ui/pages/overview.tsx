@@ -4,7 +4,7 @@ import type { ChannelStatus } from '@heddle/sdk/types'
 import { SimpleGrid, Skeleton } from '@mantine/core'
 import { lazy, Suspense } from 'react'
 import type { Activity } from '../../src/activity.ts'
-import { useApi, usePaths, useSession } from '../api.ts'
+import { LIVE, useApi, usePaths, useSession } from '../api.ts'
 import { ChannelFindings } from '../components/channel-findings.tsx'
 import type { CountChartProps } from '../components/count-chart.tsx'
 import { To } from '../components/fields.tsx'
@@ -21,10 +21,11 @@ export function OverviewPage() {
   const { root } = usePaths()
   const isLive = useSession().data!.node !== undefined
   const channel = useApi<ChannelView>(root)
-  const network = useApi<{ status?: ChannelStatus; activity: Activity[] }>(`${root}/network`, {
-    every: 1_000,
+  const { data, isError } = useApi<{ status?: ChannelStatus; activity: Activity[] }>(`${root}/network`, {
+    ...LIVE,
     enabled: isLive,
-  }).data
+  })
+  const network = isError ? undefined : data
   const blocks = useApi<BlockSummary[]>(`${root}/blocks?limit=${isLive ? LISTED_BLOCKS : 100}`)
   // A ledger folder has no commit times, so its charts go by block.
   const points = isLive
@@ -41,9 +42,11 @@ export function OverviewPage() {
     <Page title="Overview">
       <Section title="Network">
         {network?.status && <ChannelFindings status={network.status} />}
-        <Loaded query={channel}>{(view) => <NetworkDiagram channel={view} nodes={network?.status?.nodes ?? []} />}</Loaded>
+        <Loaded query={channel}>
+          {(view) => <NetworkDiagram channel={view} nodes={data?.status?.nodes ?? []} isOutdated={isError} />}
+        </Loaded>
       </Section>
-      <SimpleGrid cols={{ base: 1, md: 2 }}>
+      <SimpleGrid cols={{ base: 1, md: 2 }} display={isError ? 'none' : undefined}>
         <Chart
           name={`Transactions per ${unit}`}
           span={span}

@@ -4,12 +4,14 @@ import { Button, Group, NativeSelect, Paper, Stack, Tabs, Textarea, TextInput } 
 import type { ComponentType, ReactNode } from 'react'
 import { Redirect, useLocation, useParams, useSearchParams } from 'wouter'
 import { parsed, useApi, usePaths, useSession, withQuery } from '../api.ts'
-import { KeyPurpose, KeyText, To, Version } from '../components/fields.tsx'
+import { Data, KeyPurpose, KeyText, To, Version } from '../components/fields.tsx'
 import { Empty, Loaded, Page, Rows } from '../components/page.tsx'
 import { Note, ValuePreview } from '../components/value.tsx'
 import { Step } from './blocks.tsx'
 
 const PAGE_ENTRIES = 25
+/** They have a state, but no definition. */
+const SYSTEM_CHAINCODES = ['_lifecycle', 'lscc']
 
 /** The chaincode in the address, and all those of the channel. */
 export interface Chosen {
@@ -43,7 +45,14 @@ export function InChaincode({
     <ForAdministrators>
       <Loaded query={chaincodes}>
         {(all) => {
-          if (chaincode !== undefined) return <Content chaincode={chaincode} all={all} />
+          if (chaincode !== undefined)
+            return SYSTEM_CHAINCODES.includes(chaincode) || all.some(({ name }) => name === chaincode) ? (
+              <Content chaincode={chaincode} all={all} />
+            ) : (
+              <Empty>
+                This channel has no chaincode <Data>{chaincode}</Data>.
+              </Empty>
+            )
           if (all[0] === undefined) return <Empty>No chaincode is defined on this channel yet.</Empty>
           return <Redirect to={`${paths.chaincode(all[0].name)}/${page}`} replace />
         }}

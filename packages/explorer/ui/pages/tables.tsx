@@ -36,8 +36,9 @@ function Tables({ chaincode, all }: Chosen) {
   const path = `${usePaths().chaincode(chaincode)}/tables`
   const metadata = useMetadata(chaincode)
   const { tables = [], schemas } = metadata.data ?? {}
-  const table = tables.find(({ name }) => name === params.get('table')) ?? tables[0]
-  const index = table?.indexes.find(({ name }) => name === params.get('index'))
+  const [tableName, indexName] = [params.get('table'), params.get('index')]
+  const table = tableName === null ? tables[0] : tables.find(({ name }) => name === tableName)
+  const index = table?.indexes.find(({ name }) => name === indexName)
   const collection = table?.collection && (params.get('collection') ?? table.collection)
   const collections = useCollections({ chaincode, all })
   const properties = useMemo(() => new SchemaReader(schemas).properties(table?.schema), [schemas, table])
@@ -52,11 +53,11 @@ function Tables({ chaincode, all }: Chosen) {
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
             <ChaincodeSelect page="tables" chaincode={chaincode} all={all} />
-            {table && (
+            {tables.length > 0 && (
               <NativeSelect
                 label="Table"
-                value={table.name}
-                data={[...new Set(tables.map(({ name }) => name))]}
+                value={table?.name ?? tableName!}
+                data={[...new Set([...tables.map(({ name }) => name), table?.name ?? tableName!])]}
                 onChange={({ currentTarget }) => show({ table: currentTarget.value })}
               />
             )}
@@ -84,9 +85,23 @@ function Tables({ chaincode, all }: Chosen) {
       </Paper>
       <Paper withBorder p="md">
         <Loaded query={metadata}>
-          {() =>
-            table === undefined ? (
+          {({ missing }) =>
+            missing !== undefined ? (
+              <Empty>
+                The chaincode did not describe its tables, either because it is not a typed contract or because it fails:{' '}
+                <Data length={400}>{missing}</Data>. World state shows its keys.
+              </Empty>
+            ) : tables.length === 0 ? (
               <Empty>This chaincode declares no tables. World state shows its keys.</Empty>
+            ) : table === undefined ? (
+              <Empty>
+                This chaincode has no table <Data>{tableName!}</Data>.
+              </Empty>
+            ) : indexName && index === undefined ? (
+              <Empty>
+                This table has no index <Data>{indexName}</Data>.{' '}
+                <To href={withQuery(path, { table: table.name })}>Show its rows in key order</To>.
+              </Empty>
             ) : (
               <TableRows
                 chaincode={chaincode}
