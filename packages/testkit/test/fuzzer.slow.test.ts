@@ -75,6 +75,14 @@ describe('a violation', () => {
     ],
     [
       'progress',
+      /keep voting in later rounds/,
+      (host) => ({
+        start: () => host.vote({ step: 'vote', round: 0 }),
+        receive: ({ round, signer }) => void (signer !== host.self && host.vote({ step: 'vote', round: round + 1 })),
+      }),
+    ],
+    [
+      'progress',
       /without any effect/,
       (host) => ({
         start: function again() {

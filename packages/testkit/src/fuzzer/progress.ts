@@ -44,8 +44,10 @@ export function heal(
   const lastRound = highestRound() + MAX_ROUNDS
   const goal = Math.min(all[0]!.lastHeight, isChained ? Math.max(proposals.highestBlock, all[0]!.lastStored) + 1 : Infinity)
   const isDone = (): boolean => all.every(({ lastBlock }) => lastBlock >= goal)
-  const isOver = (): boolean => isDone() || highestRound() > lastRound
   const seen = new Set<string>()
+  // A protocol can also vote in ever later rounds without entering them.
+  const maxVotes = 2 * MAX_ROUNDS * all.length * (steps.length + 1)
+  const isOver = (): boolean => isDone() || highestRound() > lastRound || seen.size > maxVotes
   const period = Math.ceil(all[0]!.timeoutTicks / REPEATS)
   /** The ticks since the last new vote or round, and those after which all timers that were running then have expired. */
   let [quietTicks, horizon] = [0, 0]
@@ -70,6 +72,7 @@ export function heal(
     }
     inTransit.splice(0, delivered)
     if (isDone()) return { ticks }
+    if (seen.size > maxVotes) return stalled('although they keep voting in later rounds')
     if (isOver())
       return stalled(`although ${MAX_ROUNDS} more rounds have passed`, describeFruitless(lastRound - MAX_ROUNDS, correct, steps))
     const timers = all.flatMap((consenter) => consenter.idleTicks())
