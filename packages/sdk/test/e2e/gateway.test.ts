@@ -233,8 +233,7 @@ describe('gateway calls', () => {
   })
 
   it('describe each disagreeing endorser by its own value', async () => {
-    let calls = 0
-    const chaincode = defineChaincode({ count: (stub) => stub.putState('count', `value${++calls}`) })
+    const chaincode = defineChaincode({ count: (stub) => stub.putState('endorser', stub.getMspID()) })
     const organizations = ['Org1', 'Org2', 'Org3']
     const endorsement = "AND('Org1MSP.peer', 'Org2MSP.peer', 'Org3MSP.peer')"
     await using three = await createNetwork({ organizations, chaincodes: { counter: { chaincode, endorsement } } })
@@ -244,8 +243,8 @@ describe('gateway calls', () => {
       .submit('count')
       .catch((thrown: unknown) => thrown)
     if (!(error instanceof EndorseError)) throw error
-    const values = error.data.details!.map(({ message }) => message.split(' against ')[1])
-    expect(new Set(values).size).toBe(2)
+    const described = error.data.details!.map(({ mspId, message }) => [mspId, /against .*(Org\dMSP)/.exec(message)?.[1]])
+    expect(described.sort()).toEqual(['Org2MSP', 'Org3MSP'].map((mspId) => [mspId, mspId]))
   })
 
   it('commit a transaction with too few endorsements as invalid', async () => {
