@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import type { Locator, Page } from 'playwright-core'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { LetterList, PhaseResult } from '../../examples/letter-of-credit/src/web/protocol.ts'
 import { root } from '../source-tree.ts'
 import { checkPage, openWindow, seeText } from './browser.fixture.ts'
@@ -83,6 +83,15 @@ async function commit(page: Page, button: string, action: string): Promise<void>
     .waitFor()
 }
 
+/** Takes a new letter to the point at which it can be paid. */
+async function accept(id: string): Promise<void> {
+  await act('importer-bank', 'apply', { ...APPLICATION, amount: 1000, id })
+  await act('importer-bank', 'issue', { id })
+  await act('carrier', 'ship', { id, vessel: 'MV Aurora' })
+  await act('exporter-bank', 'present', { id, documents: APPLICATION.documents })
+  expect(await act('importer-bank', 'accept', { id })).toBe('VALID')
+}
+
 describe('the letter of credit in the browser', () => {
   it('takes a letter from application to payment in windows that update live, and shows the carrier only a hash', async () => {
     const importer = await openWindow(url)
@@ -137,6 +146,7 @@ describe('the letter of credit in the browser', () => {
     await checkPage(importer, 'letter-of-credit')
     await link(other, 'All letters').click()
     await seeText(other, 'Balance: USD 50,000.00')
+    await seeText(await openWindow(`${url}/importer-bank`), 'of which USD 179,000.10 is set aside')
     await commit(importer, 'Pay', 'pay')
     await seeText(other, 'Balance: USD 229,000.10')
     await checkPage(other, 'letter-list-narrow')
@@ -210,17 +220,13 @@ describe('the letter of credit in the browser', () => {
 
   it('lets a person pay with a key that stays in the browser, and an outsider verify the receipt offline', async () => {
     const id = 'LC-2045'
-    await act('importer-bank', 'apply', { ...APPLICATION, amount: 1000, id })
-    await act('importer-bank', 'issue', { id })
-    await act('carrier', 'ship', { id, vessel: 'MV Aurora' })
-    await act('exporter-bank', 'present', { id, documents: APPLICATION.documents })
-    expect(await act('importer-bank', 'accept', { id })).toBe('VALID')
+    await accept(id)
     const page = await openWindow(`${url}/importer-bank/letter?id=${id}`)
     await page.getByLabel('Your name').fill('Ada Okafor')
     await checkPage(page, 'letter-sign')
     await press(page, 'Sign and pay')
     await seeStage(page, 'paid')
-    const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download the receipt')])
+    const [download] = await Promise.all([page.waitForEvent('download'), link(page, 'Download the receipt').click()])
     const receipt = join(folder, download.suggestedFilename())
     await download.saveAs(receipt)
     await checkPage(page, 'letter-receipt')
@@ -249,6 +255,48 @@ describe('the letter of credit in the browser', () => {
       'ExporterBankMSP',
     ])
     expect(stdout).toContain('The transaction is valid, and has taken effect.')
+  })
+
+  it.each(['José', "O'Brien", '李明'])('lets %s sign, and later offers a receipt whose command works', async (name) => {
+    const id = `LC-${name.length}`
+    await accept(id)
+    const page = await openWindow(`${url}/importer-bank/letter?id=${id}`)
+    await page.getByLabel('Your name').fill('   ')
+    expect(await page.locator('input:invalid').count()).toBe(1)
+    await page.getByLabel('Your name').fill(` ${name} `)
+    await commit(page, 'Sign and pay', 'pay')
+    const later = await openWindow(`${url}/exporter-bank/letter?id=${id}`)
+    const command = await later.getByRole('region', { name: 'Receipt' }).locator('code').innerText()
+    const cwd = await mkdtemp(join(root, 'node_modules', '.receipt-'))
+    onTestFinished(() => rm(cwd, { recursive: true }))
+    const { stdout } = await promisify(execFile)('sh', ['-c', command], { cwd })
+    expect(stdout).toContain(`CN=${name}\n`)
+  })
+
+  it('reports a signed payment whose response is lost as unknown, and then finds out', async () => {
+    await accept('LC-2046')
+    const page = await openWindow(`${url}/importer-bank/letter?id=LC-2046`, { expectedErrors: /net::ERR_FAILED/ })
+    await page.route('**/ledger/submit', (route) => route.fetch().then(() => route.abort()))
+    await page.getByLabel('Your name').fill('Ada')
+    await press(page, 'Sign and pay')
+    await transaction(page, 'pay').getByText('The outcome is unknown').waitFor()
+    await checkPage(page, 'letter-unknown')
+    await page.unrouteAll({ behavior: 'ignoreErrors' })
+    await transaction(page, 'pay')
+      .getByText(/^Valid in block/)
+      .waitFor()
+  })
+
+  it('explains that the funds do not cover a letter, which can then be withdrawn', async () => {
+    await act('importer-bank', 'apply', { ...APPLICATION, amount: 1e13, id: 'LC-2047' })
+    const page = await openWindow(`${url}/importer-bank/letter?id=LC-2047`, { expectedErrors: /status of 404/ })
+    await press(page, 'Issue the letter')
+    await seeText(page, /has USD [\d,.]+ available, and letter LC-2047 needs USD 100,000,000,000.00 more/)
+    await commit(page, 'Withdraw the application', 'withdraw')
+    await seeText(page, 'This letter is closed')
+    await checkPage(page, 'letter-withdrawn')
+    await page.goto(`${url}/importer-bank/letter?id=LC-0`)
+    await seeText(page, 'There is no letter LC-0.')
   })
 
   it('says when it is disconnected, and has its data after a restart', async () => {
@@ -303,13 +351,14 @@ describe('its backend', () => {
       { goods: 'a\0b' },
       { goods: 'x'.repeat(201) },
       { applicant: {} },
+      { applicant: '  ' },
     ]
     for (const change of changes)
       expect((await post('importer-bank', 'apply', { ...APPLICATION, id: 'X', ...change })).status, JSON.stringify(change)).toBe(
         400,
       )
     expect(await act('carrier', 'apply', { ...APPLICATION, id: 'X' })).toBe('ENDORSE_REFUSED')
-    expect(await read('carrier/letter?id=X')).toMatchObject({ status: 422, code: 'EVALUATE_REFUSED' })
+    expect(await read('carrier/letter?id=X')).toMatchObject({ status: 404, code: 'REST_NOT_FOUND' })
   })
 
   it('salts equal terms differently, and lists letters in pages', async () => {
@@ -323,5 +372,9 @@ describe('its backend', () => {
     const letters = [...first.letters, ...second.letters]
     expect(letters.map(({ id }) => id)).toEqual(ids)
     expect(new Set(letters.map(({ termsHash }) => termsHash)).size).toBe(ids.length)
+
+    // A letter that waits for the role comes first, also from a later page.
+    await act('importer-bank', 'issue', { id: ids.at(-1) })
+    await expect.poll(async () => (await read<LetterList>('carrier/letters')).waiting.at(-1)?.id).toBe(ids.at(-1))
   })
 })

@@ -22,7 +22,7 @@ const salted = { saltField: false, upgrades: [({ salt: _, ...record }: { salt: s
 
 const model = {
   tables: {
-    letter: { key: ['id'], value: Letter, indexes: { byApplicant: { fields: ['applicant'] } } },
+    letter: { key: ['id'], value: Letter, indexes: { byApplicant: { fields: ['applicant'] }, byStatus: { fields: ['status'] } } },
     bill: { key: ['letter'], value: Bill },
     // network.yaml defines the collection.
     terms: { key: ['id'], value: StoredTerms, collection: 'banks', ...salted },
@@ -30,7 +30,7 @@ const model = {
     refusal: { key: ['id'], value: Refusal, collection: 'banks', ...salted },
   },
   events: { issued: ById, shipped: ById, paid: ById },
-  errors: { NotAuthorized: z.string(), WrongStatus: z.string(), NotCovered: z.string() },
+  errors: { NotAuthorized: z.string(), WrongStatus: z.string(), NotCovered: z.object({ free: z.int(), needed: z.int() }) },
 } as const
 
 type Ctx = Context<typeof model>
@@ -60,6 +60,13 @@ export default defineContract({
         requireCaller(ctx, IMPORTER_BANK)
         await ctx.tables.letter.insert({ ...application, status: 'applied', amendments: 0, presented: [] })
         await ctx.tables.terms.put({ ...ctx.transient.terms, id: application.id })
+      },
+    },
+    withdraw: {
+      description: 'Closes an application that has not been issued.',
+      args: ById,
+      async run(ctx, { id }) {
+        await transition(ctx, IMPORTER_BANK, id, 'applied', { status: 'withdrawn' })
       },
     },
     issue: {
@@ -155,18 +162,32 @@ export default defineContract({
       returns: z.object({ values: z.array(Letter), next: z.string().optional() }),
       run: (ctx, { applicant, from }) => ctx.tables.letter.index('byApplicant').page({ applicant }, { size: PAGE_SIZE, from }),
     },
+    withStatus: {
+      description: 'Reads a page of the letters that have a status, as `ofApplicant` does.',
+      readOnly: true,
+      args: Letter.pick({ status: true }).extend({ from: z.string().optional() }),
+      returns: z.object({ values: z.array(LetterWithBill), next: z.string().optional() }),
+      async run(ctx, { status, from }) {
+        const page = await ctx.tables.letter.index('byStatus').page({ status }, { size: PAGE_SIZE, from })
+        return { ...page, values: await Promise.all(page.values.map((letter) => withBill(ctx, letter))) }
+      },
+    },
     history: {
+      description: "Returns the changes of a letter and its bill in the ledger's order, newest first.",
       readOnly: true,
       args: ById,
       returns: z.array(DatedChange),
       async run({ tables }, { id }) {
-        const changes = [...(await tables.letter.history({ id })), ...(await tables.bill.history({ letter: id }))]
-        const dated = changes.flatMap(({ transactionId, time, value }): DatedChange[] => {
-          if (value === undefined || value.status === 'awaited') return []
-          const change = value.status === 'issued' && value.amendments > 0 ? 'amended' : value.status
-          return [{ change, transactionId, time: time.getTime() }]
-        })
-        return dated.sort((a, b) => b.time - a.time)
+        const changes = await tables.letter.history({ id })
+        // Clients choose the times, which therefore give no order. The rules allow shipping only after the last change of an issued letter.
+        const issued = changes.findIndex(({ value }) => value?.status === 'issued')
+        return [...changes.slice(0, issued), ...(await tables.bill.history({ letter: id })), ...changes.slice(issued)].flatMap(
+          ({ transactionId, time, value }): DatedChange[] => {
+            if (value === undefined || value.status === 'awaited') return []
+            const change = value.status === 'issued' && value.amendments > 0 ? 'amended' : value.status
+            return [{ change, transactionId, time: time.getTime() }]
+          },
+        )
       },
     },
     // The collection's `memberOnlyRead` rejects a caller that is not a bank.
@@ -175,6 +196,12 @@ export default defineContract({
     // A bank can show the stored terms, with their salt, to the carrier. They must then have the hash that the carrier's peer has.
     disclose: { readOnly: true, args: ById, returns: z.string(), run: (ctx, key) => ctx.tables.terms.disclose(key) },
     termsHash: { readOnly: true, args: ById, returns: z.string().default(''), run: (ctx, key) => ctx.tables.terms.hash(key) },
+    account: {
+      readOnly: true,
+      args: Account.pick({ bank: true }),
+      returns: Account,
+      run: (ctx, key) => ctx.tables.account.require(key),
+    },
     balance: {
       readOnly: true,
       args: Account.pick({ bank: true }),
@@ -217,8 +244,7 @@ async function transition(
 async function reserve(ctx: Ctx, cents: number): Promise<void> {
   const account = await ctx.tables.account.require({ bank: IMPORTER_BANK })
   const free = account.balance - account.reserved
-  if (cents > free)
-    throw ctx.errors.NotCovered(`${IMPORTER_BANK} has ${free} cents available, and the letter needs ${cents} more`)
+  if (cents > free) throw ctx.errors.NotCovered({ free, needed: cents })
   await ctx.tables.account.put({ ...account, reserved: Math.max(0, account.reserved + cents) })
 }
 

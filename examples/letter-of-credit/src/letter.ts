@@ -10,7 +10,7 @@ export const Application = ById.extend({ applicant: z.string(), beneficiary: z.s
 
 /** The public part of a letter of credit. It holds no transaction ID, time or certificate, so identical runs produce identical states. */
 export const Letter = Application.extend({
-  status: z.enum(['applied', 'issued', 'presented', 'accepted', 'refused', 'paid']),
+  status: z.enum(['applied', 'issued', 'presented', 'accepted', 'refused', 'paid', 'withdrawn']),
   amendments: z.int(),
   presented: z.array(z.string()),
   // Only the letters of older ledgers have this in public.

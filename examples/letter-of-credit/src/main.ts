@@ -179,6 +179,7 @@ async function runWeb(options: Options, reporter: Reporter): Promise<void> {
       accounts,
       port: options.port,
       waitForBlock,
+      trustFile,
     })
     // The handlers stay installed: under npm, one Ctrl+C delivers the signal more than once.
     const stopped = new Promise((resolve) => process.on('SIGINT', resolve).on('SIGTERM', resolve))

@@ -11,8 +11,9 @@ export const queries = new QueryClient({ defaultOptions: { queries: { retry: fal
 /** An error response. Any other error of a call means that the server is unreachable. */
 export class ApiError extends Error {}
 
-async function request(path: string, init?: RequestInit): Promise<Response> {
-  const response = await fetch(`/api/${path}`, init)
+/** @throws ApiError */
+export async function request(path: string, init?: RequestInit): Promise<Response> {
+  const response = await fetch(path, init)
   if (response.ok) return response
   const { detail, details } = (await response.json()) as Problem
   // If a peer refused, its own message is the most specific.
@@ -21,7 +22,7 @@ async function request(path: string, init?: RequestInit): Promise<Response> {
 }
 
 export function useLedger<T>(role: Role, resource: string, parameters: Record<string, string>) {
-  const path = `${role}/${resource}?${new URLSearchParams(parameters)}`
+  const path = `/api/${role}/${resource}?${new URLSearchParams(parameters)}`
   return useQuery<T>({ queryKey: [path], queryFn: async () => (await request(path)).json() })
 }
 
@@ -75,19 +76,20 @@ export interface Actor {
   readonly attempt: Attempt | undefined
   /** Resolves to whether the transaction committed as valid. It never rejects. */
   act(action: Action, body: ActionRequest): Promise<boolean>
+  /** Shows the phases of an action that the page runs itself, like `act`. */
+  follow(action: Action, id: string, phases: AsyncIterable<PhaseResult>): Promise<boolean>
 }
 
 export function useActor(role: Role): Actor {
   const [attempt, setAttempt] = useState<Attempt>()
-  const act: Actor['act'] = async (action, body) => {
+  const follow: Actor['follow'] = async (action, id, phases) => {
     const results: PhaseResult[] = []
     const startedAt = performance.now()
-    const show = (isRunning: boolean) => setAttempt({ action, id: body.id, results: [...results], startedAt, isRunning })
+    const show = (isRunning: boolean) => setAttempt({ action, id, results: [...results], startedAt, isRunning })
     show(true)
     try {
-      const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
-      for await (const line of linesOf(await request(`${role}/actions/${action}`, init))) {
-        results.push(JSON.parse(line))
+      for await (const result of phases) {
+        results[PHASES.indexOf(result.phase)] = result
         show(true)
       }
     } catch (error) {
@@ -95,21 +97,24 @@ export function useActor(role: Role): Actor {
         error instanceof ApiError
           ? { code: 'Invalid request', explanation: error.message }
           : { code: 'Disconnected', explanation: 'The outcome is unknown; check the letter when the server is back.' }
-      const phase = PHASES[results.length]
-      if (phase !== undefined) results.push({ phase, summary: 'No result', failure })
+      const done = results.filter((each) => each.failure === undefined).length
+      if (done < PHASES.length) results[done] = { phase: PHASES[done]!, summary: 'No result', failure }
     }
     show(false)
     return results.length === PHASES.length && results.every(({ failure }) => failure === undefined)
   }
-  return { role, attempt, act }
+  return { role, attempt, follow, act: (action, body) => follow(action, body.id, phasesOf(role, action, body)) }
 }
 
-async function* linesOf(response: Response): AsyncGenerator<string> {
+/** Has the backend run an action. It answers with one line for each phase. */
+async function* phasesOf(role: Role, action: Action, body: ActionRequest): AsyncGenerator<PhaseResult> {
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+  const response = await request(`/api/${role}/actions/${action}`, init)
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
     const lines = (rest + chunk.value).split('\n')
     rest = lines.pop()!
-    yield* lines
+    for (const line of lines) yield JSON.parse(line)
   }
 }

@@ -10,16 +10,11 @@ import {
   MAX_TEXT_LENGTH,
   ROLES,
   type Role,
+  type Stage,
+  stageOf,
 } from '../src/web/protocol.ts'
 import type { Actor } from './api.ts'
 import { Card } from './components.tsx'
-
-export type Stage = LetterView['status'] | 'shipped'
-
-/** Shipment is recorded in the bill of lading, not in the letter. */
-export function stageOf({ status, bill }: LetterView): Stage {
-  return status === 'issued' && bill?.status === 'shipped' ? 'shipped' : status
-}
 
 interface Step {
   readonly action: Action
@@ -32,6 +27,7 @@ interface Step {
 /** These rules only select the forms. The chaincode enforces them. */
 const STEPS: readonly Step[] = [
   { action: 'issue', label: 'Issue the letter', role: 'importer-bank', stage: 'applied' },
+  { action: 'withdraw', label: 'Withdraw the application', role: 'importer-bank', stage: 'applied' },
   {
     action: 'ship',
     label: 'Ship the goods',
@@ -169,7 +165,7 @@ function ActionForm({ actor, action, label, isSecondary, onCommit, children }: A
 }
 
 function Line(props: TextInput.Props) {
-  return <TextInput required withAsterisk={false} autoComplete="off" maxLength={MAX_TEXT_LENGTH} {...props} />
+  return <TextInput required withAsterisk={false} autoComplete="off" maxLength={MAX_TEXT_LENGTH} pattern=".*\S.*" {...props} />
 }
 
 function Amount({ label }: { readonly label: string }) {

@@ -1,27 +1,39 @@
 import { Anchor, Button, Code, Group, Paper, Stack, Table, Text } from '@mantine/core'
 import { Fragment, type ReactNode } from 'react'
 import { Link, useLocation, useSearchParams } from 'wouter'
-import { CURRENCY, type LetterDetails, type LetterList, type LetterView, ROLES, type Role } from '../src/web/protocol.ts'
+import {
+  type LetterDetails,
+  type LetterList,
+  type LetterView,
+  money,
+  ROLES,
+  type Role,
+  type Stage,
+  stageOf,
+} from '../src/web/protocol.ts'
 import { type Actor, useLedger } from './api.ts'
 import { Card, Heading, Loaded, TransactionProgress } from './components.tsx'
-import { ApplicationForm, NextSteps, nextStep, type Stage, stageOf } from './forms.tsx'
-import { SignedPayment } from './signed-payment.tsx'
+import { ApplicationForm, NextSteps, nextStep } from './forms.tsx'
+import { Receipt, SignedPayment } from './signed-payment.tsx'
 
 const pathOf = (id: string): string => `/letter?${new URLSearchParams({ id })}`
-const money = (cents: number, currency: string): string =>
-  `${currency} ${(cents / 100).toLocaleString('en-US', { minimumFractionDigits: 2 })}`
 
 export function LettersPage({ role }: { readonly role: Role }) {
   const [search] = useSearchParams()
   const query = useLedger<LetterList>(role, 'letters', { bookmark: search.get('from') ?? '' })
-  const { balance, bookmark } = query.data ?? {}
+  const { account, bookmark } = query.data ?? {}
   const mayApply = role === 'importer-bank'
   return (
     <>
       <Group justify="space-between">
         <div>
           <Heading>{ROLES[role].label}</Heading>
-          <Text c="dimmed">{balance === undefined ? 'Letters on the ledger' : `Balance: ${money(balance, CURRENCY)}`}</Text>
+          <Text c="dimmed">
+            {account === undefined ? 'Letters on the ledger' : `Balance: ${money(account.balance)}`}
+            {account !== undefined &&
+              account.reserved > 0 &&
+              `, of which ${money(account.reserved)} is set aside for issued letters`}
+          </Text>
         </div>
         {mayApply && (
           <Button component={Link} href="/apply">
@@ -30,10 +42,10 @@ export function LettersPage({ role }: { readonly role: Role }) {
         )}
       </Group>
       <Loaded query={query}>
-        {({ letters }) => (
+        {({ waiting, letters }) => (
           <Paper withBorder p="xs">
-            {letters.length > 0 ? (
-              <LetterTable role={role} letters={letters} />
+            {waiting.length + letters.length > 0 ? (
+              <LetterTable role={role} letters={[...waiting, ...letters]} />
             ) : (
               <Text c="dimmed" ta="center" py={64}>
                 No letters yet. {mayApply ? 'Apply for the first one.' : 'They appear when the importer’s bank applies.'}
@@ -116,7 +128,8 @@ export function LetterPage({ actor }: { readonly actor: Actor }) {
               <Details letter={letter} />
               <Stack>
                 <NextSteps actor={actor} letter={letter} />
-                {actor.role === 'importer-bank' && <SignedPayment key={id} letter={letter} />}
+                {actor.role === 'importer-bank' && letter.status === 'accepted' && <SignedPayment actor={actor} id={id} />}
+                {letter.receipt && <Receipt id={id} receipt={letter.receipt} />}
                 <TransactionProgress attempt={actor.attempt?.id === id ? actor.attempt : undefined} />
               </Stack>
               <History letter={letter} />
@@ -143,8 +156,8 @@ function Subpage({ title, children }: { readonly title: string; readonly childre
 }
 
 function Stages({ current }: { readonly current: Stage }) {
-  const stages: Stage[] = ['applied', 'issued', 'shipped', 'presented']
-  stages.push(...(current === 'refused' ? [current] : (['accepted', 'paid'] as const)))
+  const usual: Stage[] = ['applied', 'issued', 'shipped', 'presented', 'accepted', 'paid']
+  const stages = current === 'withdrawn' ? [usual[0]!, current] : current === 'refused' ? [...usual.slice(0, 4), current] : usual
   return (
     <ol className="stages" aria-label="Status">
       {stages.map((stage) => (
@@ -158,7 +171,7 @@ function Stages({ current }: { readonly current: Stage }) {
 
 function Details({ letter }: { readonly letter: LetterView }) {
   const { terms, documents, presented, status } = letter
-  const wasPresented = status !== 'applied' && status !== 'issued'
+  const wasPresented = !['applied', 'withdrawn', 'issued'].includes(status)
   const facts = {
     Importer: letter.applicant,
     Exporter: letter.beneficiary,

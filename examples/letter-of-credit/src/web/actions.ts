@@ -15,7 +15,7 @@ interface Definition<A extends Action> {
 
 export const BANKS: readonly string[] = [IMPORTER_BANK, EXPORTER_BANK]
 
-const text = { type: 'string', maxLength: MAX_TEXT_LENGTH, pattern: '^[^\\p{Cc}\\p{Cs}]+$' }
+const text = { type: 'string', maxLength: MAX_TEXT_LENGTH, pattern: '^(?!\\s*$)[^\\p{Cc}\\p{Cs}]+$' }
 const amount = { type: 'integer', minimum: 1, maximum: MAX_AMOUNT }
 const documents = { type: 'array', items: text, maxItems: 20, uniqueItems: true }
 
@@ -32,6 +32,7 @@ export const ACTIONS: { readonly [A in Action]: Definition<A> } = {
     },
   },
   issue: { fields: {}, propose: (issue, { id }, options) => issue({ id }, options) },
+  withdraw: { fields: {}, propose: (withdraw, { id }, options) => withdraw({ id }, options) },
   amend: {
     fields: { amount },
     propose: (amend, { id, amount }, options) => amend({ id }, { ...options, transient: { amount } }),

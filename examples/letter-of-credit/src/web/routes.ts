@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream'
+import { RestError } from '@heddle/rest'
 import type { Gateway } from '@heddle/sdk'
 import type { FastifyInstance } from 'fastify'
 import type { Letters } from '../client.ts'
@@ -11,8 +12,14 @@ import {
   type LetterList,
   type LetterView,
   MAX_TEXT_LENGTH,
+  ROLES,
+  type Role,
+  stageOf,
+  TURNS,
 } from './protocol.ts'
 import { type Ledger, transact } from './transact.ts'
+
+const MAX_WAITING_LETTERS = 25
 
 /** The means by which a role reaches the ledger. */
 export interface Party {
@@ -22,8 +29,9 @@ export interface Party {
 }
 
 /** Adds the API of one role. A real application would authenticate its users here, and hold only its own organization's keys. */
-export function addRoleRoutes(app: FastifyInstance, { gateway, channel, contract }: Party, ledger: Ledger): void {
-  const { mspId } = gateway.identity
+export function addRoleRoutes(app: FastifyInstance, role: Role, party: Party, ledger: Ledger, trustFile: string): void {
+  const { gateway, channel, contract } = party
+  const { mspId } = ROLES[role]
   // Queries go to the role's own peer, so the carrier's pages show only what the carrier's peer has.
   const own = { endorsingOrganizations: [mspId] }
   const isBank = BANKS.includes(mspId)
@@ -35,23 +43,60 @@ export function addRoleRoutes(app: FastifyInstance, { gateway, channel, contract
     return { ...letter, termsHash, terms: { amount, currency, goods } }
   }
 
+  /** An index by status finds them, however many letters are closed. */
+  async function* waitingLetters(): AsyncGenerator<LetterWithBill> {
+    for (const stage of TURNS[role]) {
+      const status = stage === 'shipped' ? 'issued' : stage
+      let from: string | undefined
+      do {
+        const { values, next } = await contract.evaluate.withStatus({ status, from }, own)
+        yield* values.filter((letter) => stageOf(letter) === stage)
+        from = next
+      } while (from !== undefined)
+    }
+  }
+
   app.get<{ Querystring: { bookmark: string } }>('/letters', parameter('bookmark'), async (request): Promise<LetterList> => {
     const { letters, bookmark } = await contract.evaluate.list({ bookmark: request.query.bookmark }, own)
-    const balance = isBank ? { balance: await contract.evaluate.balance({ bank: mspId }, own) } : {}
-    return { letters: await Promise.all(letters.map(withTerms)), bookmark, ...balance }
+    const waiting: LetterWithBill[] = []
+    if (request.query.bookmark === '')
+      for await (const letter of waitingLetters()) if (waiting.push(letter) === MAX_WAITING_LETTERS) break
+    const others = letters.filter(({ id }) => !waiting.some((each) => each.id === id))
+    return {
+      waiting: await Promise.all(waiting.map(withTerms)),
+      letters: await Promise.all(others.map(withTerms)),
+      bookmark,
+      ...(isBank && { account: await contract.evaluate.account({ bank: mspId }, own) }),
+    }
   })
 
-  app.get<{ Querystring: { id: string } }>('/letter', parameter('id'), async (request): Promise<LetterDetails> => {
-    const letter = await withTerms(await contract.evaluate.show({ id: request.query.id }, own))
-    const refusal = isBank && letter.status === 'refused' && (await contract.evaluate.refusal({ id: letter.id }, own))
-    const history = await contract.evaluate.history({ id: letter.id }, own)
-    return { ...letter, ...refusal, history: history.map((change) => ({ ...change, link: ledger.linkTo(change.transactionId) })) }
+  app.get<{ Querystring: { id: string } }>('/letter', parameter('id'), async ({ query: { id }, protocol, host }) => {
+    const shown = await contract.evaluate.show({ id }, own).catch((error: unknown) => {
+      throw contract.isError(error, 'NotFound') ? new RestError('REST_NOT_FOUND', `There is no letter ${id}.`) : error
+    })
+    const letter = await withTerms(shown)
+    const refusal = isBank && letter.status === 'refused' && (await contract.evaluate.refusal({ id }, own))
+    const history = await contract.evaluate.history({ id }, own)
+    const path = `/api/${role}/receipt?transaction=${history[0]!.transactionId}`
+    const trust = `'${trustFile.replaceAll("'", "'\\''")}'`
+    const command = `curl -fso payment.receipt '${protocol}://${host}${path}' && npx heddle receipt verify payment.receipt --trust ${trust}`
+    return {
+      ...letter,
+      ...refusal,
+      history: history.map((change) => ({ ...change, link: ledger.linkTo(change.transactionId) })),
+      ...(letter.status === 'paid' && { receipt: { path, command } }),
+    } satisfies LetterDetails
+  })
+
+  app.get<{ Querystring: { transaction: string } }>('/receipt', parameter('transaction'), async ({ query }, reply) => {
+    const receipt = await gateway.channel(channel).receipt(query.transaction, { endorsingOrganizations: BANKS })
+    return reply.type('application/octet-stream').send(Buffer.from(receipt))
   })
 
   for (const action of Object.keys(ACTIONS) as Action[])
     app.post<{ Body: ActionRequest }>(`/actions/${action}`, { schema: { body: schemaOf(action) } }, ({ body }, reply) => {
       const proposal = proposalOf(contract, mspId, action, body)
-      const lines = Readable.from(transact(contract, proposal, ledger)).map((result) => `${JSON.stringify(result)}\n`)
+      const lines = Readable.from(transact(contract, body.id, proposal, ledger)).map((result) => `${JSON.stringify(result)}\n`)
       return reply.type('application/x-ndjson').send(lines)
     })
 

@@ -6,7 +6,7 @@ import type { Network } from '@heddle/sdk'
 import type { FastifyInstance } from 'fastify'
 import { LETTERS } from '../client.ts'
 import { BANKS } from './actions.ts'
-import { ROLES } from './protocol.ts'
+import { ROLES, type Role } from './protocol.ts'
 import { addRoleRoutes, type Party } from './routes.ts'
 import { addSigningRoutes } from './signing.ts'
 import type { Ledger } from './transact.ts'
@@ -18,6 +18,8 @@ export interface WebOptions {
   /** 0 picks any free port. Default: the first free one from 7200 on. */
   readonly port: number | undefined
   readonly waitForBlock: Ledger['waitForBlock']
+  /** The path of the file with which receipts are verified. */
+  readonly trustFile: string
 }
 
 export interface WebApplication {
@@ -35,13 +37,16 @@ const PAGES = fileURLToPath(new URL('../../dist/ui/', import.meta.url))
  * @throws RestError REST_LISTEN_FAILED
  */
 export async function serveWeb(network: Network, options: WebOptions): Promise<WebApplication> {
-  const { channel, accounts, port, waitForBlock } = options
+  const { channel, accounts, port, waitForBlock, trustFile } = options
   const partyOf = (mspId: string): Party => {
     const { name } = network.config.organizations.find((each) => each.mspId === mspId)!
     const gateway = network.gateway(name, { channel })
     return { gateway, channel, contract: gateway.contract(LETTERS) }
   }
-  await openAccounts(partyOf(ROLES['importer-bank'].mspId), accounts)
+  const importer = partyOf(ROLES['importer-bank'].mspId)
+  await openAccounts(importer, accounts)
+  // The data folder may be older than an index.
+  await importer.contract.fillIndexes()
   await waitForBlock(network.channel(channel).height - 1)
 
   // A visitor without a role acts for the first peer's organization. The carrier goes first because it has no private data.
@@ -54,9 +59,13 @@ export async function serveWeb(network: Network, options: WebOptions): Promise<W
       const admin = peers[0]!.users().find((user) => user.mspId === mspId && user.role === 'admin')!
       const asRole = `?as=${admin.organization}/${admin.name}`
       const ledger: Ledger = { waitForBlock, linkTo: (id) => `${overview}/transactions/${id}${asRole}` }
-      await app.register(async (api) => addRoleRoutes(api, partyOf(mspId), ledger), { prefix: `/api/${role}` })
+      await app.register(async (api) => addRoleRoutes(api, role as Role, partyOf(mspId), ledger, trustFile), {
+        prefix: `/api/${role}`,
+      })
       if (role === 'importer-bank') await addSigningRoutes(app, network, channel)
-      app.get(`/${role}/explorer`, (_request, reply) => reply.redirect(overview + asRole))
+      app.get<{ Querystring: { transaction?: string } }>(`/${role}/explorer`, ({ query: { transaction } }, reply) =>
+        reply.redirect(transaction === undefined ? overview + asRole : ledger.linkTo(encodeURIComponent(transaction))),
+      )
     }
     app.get('/explorer', (_request, reply) => reply.redirect(overview))
     await app.register(files, { root: `${PAGES}assets`, prefix: '/assets/', immutable: true, maxAge: '1y' })
