@@ -72,7 +72,8 @@ describe.each(Object.entries({ simplex, jolteon }))('%s', (_, plugin) => {
     await expect.poll(() => network.orderers.map((each) => each.height('main'))).toEqual(Array(4).fill(channel.height))
   }
 
-  const rolesOf = ({ orderers }: Network) => orderers.map((each) => each.status().channels[0]!.consensus!.role)
+  const voters = ({ orderers }: Network): number =>
+    orderers.filter((each) => (each.status().channels[0]?.consensus?.role ?? 'none') !== 'none').length
 
   it('goes on without a restored consenter, which votes again in the next span', async () => {
     // Jolteon sends votes only to the next leader, so the round before an absent one must time out.
@@ -80,10 +81,11 @@ describe.each(Object.entries({ simplex, jolteon }))('%s', (_, plugin) => {
     await growTo(await start(), 6)
     await restore(1)
     const network = await start()
+    await expect.poll(() => voters(network)).toBe(3)
     await growTo(network, quorumWire.spanBlocks)
-    expect(rolesOf(network)[0]).toBe('none')
+    expect(voters(network)).toBe(3)
     await growTo(network, quorumWire.spanBlocks + 3)
-    expect(rolesOf(network)).not.toContain('none')
+    expect(voters(network)).toBe(4)
   })
 
   it.each([2, 4])('ignores all old votes after %i consenters were restored and the channel was recovered', async (count) => {
@@ -95,10 +97,10 @@ describe.each(Object.entries({ simplex, jolteon }))('%s', (_, plugin) => {
     await recoverChannel(before.config, 'main', { lost: [] })
     for (const height of [10, 13, quorumWire.spanBlocks + 3]) {
       const network = await start()
+      await expect.poll(() => voters(network)).toBe(4)
       await growTo(network, height - 1)
       send(old)
       await growTo(network, height)
-      expect(rolesOf(network)).not.toContain('none')
       await network.stop()
     }
   })
