@@ -75,7 +75,7 @@ describe('a custom letters file', () => {
     expect(unexpected).toEqual([])
     expect(steps.at(-1)).toMatchObject({
       code: 'ENDORSE_REFUSED',
-      reason: expect.stringContaining('ImporterBankMSP has 13100000 cents available, and the letter needs'),
+      reason: expect.stringContaining('[NotCovered] {"free":13100000,"needed":30500000}'),
     })
     expect(facts).toEqual(['ImporterBank', '131,000.00', 'ExporterBank', '229,000.00'])
   })
