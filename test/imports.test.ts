@@ -121,7 +121,7 @@ describe('between packages', () => {
     expect(Object.fromEntries(libraries)).toEqual({
       api: ['@exodus/bytes', '@noble/hashes'],
       'chaincode-node': ['long', 'yaml', 'fabric-contract-api', 'fabric-shim'],
-      client: ['@grpc/grpc-js', 'yaml'],
+      client: ['@grpc/grpc-js', '@opentelemetry/api', 'yaml'],
       'consensus-kit': [],
       core: ['reflect-metadata', 'tsyringe'],
       'identity-x509': [
@@ -133,7 +133,7 @@ describe('between packages', () => {
         '@peculiar/asn1-schema',
         '@peculiar/asn1-x509',
       ],
-      sdk: ['ajv', 'diff', 'import-meta-resolve', 'pino', 'prom-client', 'tar-stream', 'yaml'],
+      sdk: ['@opentelemetry/api', 'ajv', 'diff', 'import-meta-resolve', 'pino', 'prom-client', 'tar-stream', 'yaml'],
       storage: ['classic-level', 'lru-cache', 're2js'],
     })
   })
@@ -209,7 +209,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** The SDK's features. Each may use those before it. */
-const FEATURES = ['key-holds', 'snapshots', 'recovery', 'migration', 'upkeep', 'status', 'fabric-channels']
+const FEATURES = ['key-holds', 'snapshots', 'recovery', 'migration', 'upkeep', 'status', 'fabric-channels', 'tracing']
 
 const featureOf = (path: string | undefined): string | undefined => /^packages\/sdk\/src\/features\/([^/]+)/.exec(path ?? '')?.[1]
 
@@ -242,7 +242,9 @@ describe('inside a package', () => {
     const specifiersOf = ({ code }: SourceFile) =>
       [...code.matchAll(/^(?:import|export) (?!type )[^'=]*from '([^']+)'/gm)].map(([, each]) => each!)
     for (const file of loaded) for (const specifier of specifiersOf(file)) loaded.add(resolveImport(file, specifier) ?? file)
-    const onNode = [...loaded].filter((file) => specifiersOf(file).some((each) => resolveImport(file, each) === undefined))
+    const onNode = [...loaded].filter((file) =>
+      specifiersOf(file).some((each) => each !== '@opentelemetry/api' && resolveImport(file, each) === undefined),
+    )
     expect(onNode.map(({ path }) => path)).toEqual(['packages/api/src/model/sha256.ts'])
   })
 

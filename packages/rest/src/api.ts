@@ -1,5 +1,7 @@
 import type { ClientIdentity } from '@heddle/client'
+import { continuing } from '@heddle/client/protocol'
 import type { PeerHost } from '@heddle/sdk'
+import { context } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { shareCapacity } from './budgets.ts'
 import { type Caller, type CallerOf, MemberCaller } from './caller.ts'
@@ -73,6 +75,8 @@ export async function addRoutes(
     callers.set(request, caller)
   })
   shareCapacity(app, callerOf)
+  // An earlier hook would lose the context while the body is read.
+  app.addHook('preHandler', ({ headers }, _reply, done) => context.with(continuing(context.active(), headers.traceparent), done))
   await openApiRoute(app, callerOf)
   callRoutes(app, callerOf)
   ledgerRoutes(app, callerOf)

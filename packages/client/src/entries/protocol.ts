@@ -5,6 +5,7 @@ export { DEFAULT_TIMEOUTS } from '../gateway/options.ts'
 export { formatPosition } from '../gateway/position.ts'
 export { checkSubmittable } from '../gateway/prepared-transaction.ts'
 export { recordedIn, SERVER, type SubmitServer } from '../gateway/recorded-transaction.ts'
+export { continuing } from '../gateway/spans.ts'
 export { EXACT_ERROR_DATA } from '../protocol/exact-error.ts'
 export {
   HEARTBEAT_INTERVAL_MS,
@@ -29,3 +30,4 @@ export {
   SessionCall,
 } from '../protocol/session.ts'
 export { DETAIL_TYPE, EXACT_ERROR, SHED, Status } from '../protocol/status.ts'
+export { traceparentIn } from '../protocol/traceparent.ts'

@@ -9,7 +9,8 @@ import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
 import { explainPolicyFailure, isRecorded } from './ledger-queries.ts'
 import { checkBytes, checkSignature } from './options.ts'
-import { problemList } from './timeout-suffix.ts'
+import { inStepSpan } from './spans.ts'
+import { timeoutSuffix } from './timeout-suffix.ts'
 
 /** The commit status of a transaction. */
 export interface CommitStatus {
@@ -37,6 +38,7 @@ export class Commit {
   private readonly receipt: unknown
   /** The payload of a transaction whose ID another call may share. A peer reports the status of whichever came first. */
   private readonly contested: Uint8Array | undefined
+  private readonly traceparent: string | undefined
   private signature: Uint8Array | undefined
 
   /** @internal */
@@ -47,6 +49,7 @@ export class Commit {
     signal?: AbortSignal,
     receipt?: unknown,
     contested?: Uint8Array,
+    traceparent?: string,
   ) {
     this.context = context
     this.channel = channel
@@ -54,6 +57,7 @@ export class Commit {
     this.signal = signal
     this.receipt = receipt
     this.contested = contested
+    this.traceparent = traceparent
   }
 
   getTransactionId(): string {
@@ -82,7 +86,15 @@ export class Commit {
    */
   withSignature(signature: Uint8Array): Commit {
     checkSignature(signature)
-    const signed = new Commit(this.context, this.channel, this.transactionId, this.signal, undefined, this.contested)
+    const signed = new Commit(
+      this.context,
+      this.channel,
+      this.transactionId,
+      this.signal,
+      undefined,
+      this.contested,
+      this.traceparent,
+    )
     signed.signature = this.context.withLowS(signature)
     return signed
   }
@@ -100,7 +112,12 @@ export class Commit {
    *
    * @param isPartOfSubmit whether the caller does not know that the transaction was ordered, and would take GATEWAY_CLOSED for a refusal
    */
-  async status(isPartOfSubmit = false): Promise<CommitStatus> {
+  status(isPartOfSubmit = false): Promise<CommitStatus> {
+    const { channel, transactionId, traceparent } = this
+    return inStepSpan('commit status', { channel, transactionId, traceparent }, () => this.awaitStatus(isPartOfSubmit))
+  }
+
+  private async awaitStatus(isPartOfSubmit: boolean): Promise<CommitStatus> {
     const { context, channel, transactionId, signature, receipt, contested } = this
     try {
       context.checkOpen()
@@ -122,7 +139,7 @@ export class Commit {
         cancellation.cancel(cause)
         return new CommitStatusError(
           'COMMIT_STATUS_TIMEOUT',
-          `transaction ${transactionId} is not committed yet${problemList(problems)}`,
+          `transaction ${transactionId} is not committed yet: no status came ${timeoutSuffix(context.timeouts, 'commitStatus', this.signal, problems)}`,
           { transactionId },
           { cause },
         )

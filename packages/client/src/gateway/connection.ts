@@ -5,8 +5,10 @@ import type { Block } from '@heddle/api/ledger'
 
 /** What the calls of all steps have. */
 interface StepCall {
-  /** A connection to several peers adds a line for each that fails or is slow. If the step times out, its error lists them. */
-  readonly problems?: string[]
+  /** Takes a line for each node that fails or is slow. If the step times out, its error lists them. */
+  readonly problems?: Pick<string[], 'push'> | undefined
+  /** The W3C trace context of the caller's span. A node must not trust it to be well-formed. */
+  readonly traceparent?: string | undefined
 }
 
 /** A signed proposal, ready to send. */

@@ -4,6 +4,7 @@ import type { GatewayContext } from './context.ts'
 import { EndorseError, GatewayError } from './errors.ts'
 import { type Call, type CallArguments, parseCall } from './options.ts'
 import { newProposal, type Proposal } from './proposal.ts'
+import { inCallSpan } from './spans.ts'
 import { type Submission, SubmittedTransaction } from './submitted-transaction.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 
@@ -90,11 +91,14 @@ export class Contract {
 
   /** Holds one permit for all steps, so that a started transaction finishes before queued ones start. */
   private withPermit<T>({ name, options: { signal } }: Call, steps: () => Promise<T>): Promise<T> {
-    const running = this.context.withPermit('endorse', signal, steps, (cause) => {
-      const message = `'${name}' of ${this.name} was queued and did not start ${timeoutSuffix(signal)}`
+    const timeoutError = (cause: unknown) => {
+      const message = `'${name}' of ${this.name} was queued and did not start ${timeoutSuffix(this.context.timeouts, 'endorse', signal)}`
       return new EndorseError('ENDORSE_TIMEOUT', message, {}, { cause })
-    })
-    return withCallerStack(running)
+    }
+    const attributes = { 'heddle.channel': this.channel, 'heddle.chaincode': this.name }
+    return withCallerStack(
+      inCallSpan('transaction', attributes, () => this.context.withPermit('endorse', signal, steps, timeoutError)),
+    )
   }
 
   /** Creates a proposal, for running the steps of {@link Contract.submit} separately. */

@@ -19,6 +19,7 @@ import { type Call, checkBytes, checkSignature } from './options.ts'
 import { checkSubmittable } from './prepared-transaction.ts'
 import { encodeReceipt } from './receipt-file.ts'
 import { resultOf } from './result.ts'
+import { inStepSpan } from './spans.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 import { Transaction } from './transaction.ts'
 
@@ -107,12 +108,12 @@ export class Proposal {
     const timeoutError = (cause: unknown) =>
       new EvaluateError(
         'EVALUATE_TIMEOUT',
-        `query ${data.chaincode} got no response ${timeoutSuffix(data.signal, problems)}`,
+        `query ${data.chaincode} got no response ${timeoutSuffix(context.timeouts, 'evaluate', data.signal, problems)}`,
         { transactionId: data.transactionId },
         { cause },
       )
-    const run = async (cancellation: Cancellation) => {
-      const call = await this.signed('evaluate', problems, timeoutError, cancellation)
+    const send = async (cancellation: Cancellation, traceparent: string | undefined) => {
+      const call = await this.signed('evaluate', timeoutError, { problems, cancellation, traceparent })
       const response = await within<ChaincodeResponse>(
         context.deadlines.evaluate,
         data.signal,
@@ -121,7 +122,7 @@ export class Proposal {
       )
       return resultOf(response.payload)
     }
-    return withCallerStack(context.withPermit('evaluate', data.signal, () => context.untilClosed(run), timeoutError))
+    return withCallerStack(context.withPermit('evaluate', data.signal, () => this.run('evaluate', send), timeoutError))
   }
 
   /**
@@ -137,12 +138,12 @@ export class Proposal {
     const timeoutError = (cause: unknown) =>
       new EndorseError(
         'ENDORSE_TIMEOUT',
-        `transaction ${id} was not endorsed ${timeoutSuffix(signal, problems)}`,
+        `transaction ${id} was not endorsed ${timeoutSuffix(context.timeouts, 'endorse', signal, problems)}`,
         { transactionId: id },
         { cause },
       )
-    const send = async (cancellation: Cancellation) => {
-      const call = await this.signed('endorse', problems, timeoutError, cancellation)
+    const send = async (cancellation: Cancellation, traceparent: string | undefined) => {
+      const call = await this.signed('endorse', timeoutError, { problems, cancellation, traceparent })
       const prepared = await within<PreparedTransaction>(
         context.deadlines.endorse,
         signal,
@@ -152,9 +153,9 @@ export class Proposal {
       checkSubmittable(call, prepared)
       // A client that signs offline could not sign the query.
       const isReadBack = data.hasChosenNonce && this.signature === undefined && context.connection.isRelayed !== true
-      return new Transaction(context, { channel, transactionId: id, prepared, signal, isReadBack })
+      return new Transaction(context, { channel, transactionId: id, prepared, signal, isReadBack, traceparent })
     }
-    const collect = () => context.untilClosed(send)
+    const collect = () => this.run('endorse', send)
     return hasPermit ? collect() : withCallerStack(context.withPermit('endorse', signal, collect, timeoutError))
   }
 
@@ -170,11 +171,19 @@ export class Proposal {
     return encodeReceipt((await unheld.endorse()).getMessage())
   }
 
+  private run<T>(
+    step: 'evaluate' | 'endorse',
+    send: (cancellation: Cancellation, traceparent: string | undefined) => Promise<T>,
+  ): Promise<T> {
+    return inStepSpan(step, this.data, (traceparent) =>
+      this.context.untilClosed((cancellation) => send(cancellation, traceparent)),
+    )
+  }
+
   private async signed(
     step: 'evaluate' | 'endorse',
-    problems: string[],
     timeoutError: (cause: unknown) => Error,
-    cancellation: Cancellation,
+    { problems, cancellation, traceparent }: Pick<ProposalCall, 'problems' | 'cancellation' | 'traceparent'>,
   ): Promise<ProposalCall> {
     this.context.checkOpen()
     const { channel, chaincode, transactionId: id, proposalBytes, organizations, avoidConflicts, signal } = this.data
@@ -193,6 +202,7 @@ export class Proposal {
       timeout,
       cancellation,
       problems,
+      traceparent,
     }
   }
 }

@@ -1,12 +1,16 @@
-/**
- * Returns the end of a step's timeout message, depending on whether the step timed out or its caller aborted it.
- *
- * @param problems what the connection has reported about its peers
- */
-export function timeoutSuffix(signal: AbortSignal | undefined, problems: readonly string[] = []): string {
-  return `${signal?.aborted === true ? 'before it was aborted' : 'in time'}${problemList(problems)}`
-}
+import type { StepTimeouts } from './options.ts'
 
-export function problemList(problems: readonly string[]): string {
-  return problems.map((problem) => `\n  ${problem}`).join('')
+/**
+ * Returns the end of a step's timeout message, which names the limit unless the caller has aborted the step.
+ *
+ * @param problems what the connection has reported about the nodes
+ */
+export function timeoutSuffix(
+  timeouts: StepTimeouts,
+  step: keyof StepTimeouts,
+  signal: AbortSignal | undefined,
+  problems: readonly string[] = [],
+): string {
+  const ending = signal?.aborted === true ? 'before it was aborted' : `in time (timeouts.${step} is ${timeouts[step]} ms)`
+  return [ending, ...problems].join('\n  ')
 }

@@ -13,6 +13,7 @@ import type { GatewayContext } from './context.ts'
 import { GatewayError, SubmitError } from './errors.ts'
 import { checkBytes, checkSignature } from './options.ts'
 import { resultOf } from './result.ts'
+import { inStepSpan } from './spans.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 
 interface TransactionData {
@@ -22,6 +23,8 @@ interface TransactionData {
   readonly signal: AbortSignal | undefined
   /** Whether to check after the commit that the ledger has this transaction, and not another with its ID. */
   readonly isReadBack?: boolean | undefined
+  /** That of the endorsement. */
+  readonly traceparent?: string | undefined
 }
 
 /** The second step: an endorsed transaction. `submit` sends it to the ordering service and returns a {@link Commit}. */
@@ -85,14 +88,18 @@ export class Transaction {
   submit(): Promise<Commit> {
     const { transactionId, signal } = this.draft
     const timeoutError = (cause: unknown) => {
-      const message = `transaction ${transactionId} was not sent ${timeoutSuffix(signal)}`
+      const message = `transaction ${transactionId} was not sent ${timeoutSuffix(this.context.timeouts, 'submit', signal)}`
       return new SubmitError('SUBMIT_UNAVAILABLE', message, { transactionId, details: [] }, { cause })
     }
     return withCallerStack(this.context.withPermit('submit', signal, () => this.send(), timeoutError))
   }
 
   /** @internal `submit` for a call that holds a permit. */
-  async send(awaitsStatus = false): Promise<Commit> {
+  send(awaitsStatus = false): Promise<Commit> {
+    return inStepSpan('submit', this.draft, (traceparent) => this.signAndSend(awaitsStatus, traceparent))
+  }
+
+  private async signAndSend(awaitsStatus: boolean, traceparent: string | undefined): Promise<Commit> {
     const { context, draft } = this
     context.checkOpen()
     const { payload } = draft.prepared
@@ -105,7 +112,7 @@ export class Transaction {
     if (draft.signal?.aborted === true) throw unsent(draft.signal.reason)
     const problems: string[] = []
     const { channel, transactionId } = draft
-    const call = { channel, transactionId, payload, signature: this.signature, awaitsStatus, problems }
+    const call = { channel, transactionId, payload, signature: this.signature, awaitsStatus, problems, traceparent }
     const receipt = await within(
       context.deadlines.submit,
       draft.signal,
@@ -113,12 +120,20 @@ export class Transaction {
       (cause) =>
         new SubmitError(
           'OUTCOME_UNKNOWN',
-          `transaction ${draft.transactionId}: no orderer answered ${timeoutSuffix(draft.signal, problems)}`,
+          `transaction ${draft.transactionId}: no orderer answered ${timeoutSuffix(context.timeouts, 'submit', draft.signal, problems)}`,
           { transactionId: draft.transactionId },
           { cause },
         ),
     ).catch((error: unknown) => Promise.reject(this.afterEarlierAttempts(error)))
-    return new Commit(context, channel, transactionId, draft.signal, receipt, draft.isReadBack ? payload : undefined)
+    return new Commit(
+      context,
+      channel,
+      transactionId,
+      draft.signal,
+      receipt,
+      draft.isReadBack ? payload : undefined,
+      draft.traceparent,
+    )
   }
 
   /** An attempt that came too late says nothing about an earlier one, which may have arrived in time. */

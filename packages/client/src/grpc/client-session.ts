@@ -3,14 +3,17 @@ import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation
 import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
 import { messageOf } from '@heddle/api/internal/model/errors'
 import { MAX_TIMER_MS } from '@heddle/api/internal/ports/clock'
+import type { ProposalCall } from '../gateway/connection.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES } from '../protocol/limits.ts'
 import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, type SessionCall } from '../protocol/session.ts'
 import { EXACT_ERROR, Status } from '../protocol/status.ts'
-import { MAX_RESPONSE_BYTES } from './limits.ts'
+import { MAX_PROBLEM_CHARS, MAX_PROBLEMS, MAX_RESPONSE_BYTES } from './limits.ts'
+
+type StepProblems = ProposalCall['problems']
 
 /** A call that the server starts by itself once another has succeeded. */
 export interface FollowUp {
-  readonly call: SessionCall
+  readonly call: OutgoingCall
   /** Set by the session when the first call has succeeded. It waits for the response. */
   response?: (cancellation: Cancellation) => Promise<Uint8Array>
 }
@@ -27,7 +30,14 @@ export interface SessionObserver {
   onClosed(failure: Error | undefined): void
 }
 
+/** A call, with the receiver of what the peer says while the call is slow. */
+export interface OutgoingCall extends Omit<SessionCall, 'wantsProblems'> {
+  readonly problems?: StepProblems
+}
+
 interface PendingCall extends PromiseWithResolvers<Uint8Array> {
+  readonly problems: StepProblems
+  problemCount: number
   readonly timer: NodeJS.Timeout
   readonly followUp: FollowUp | undefined
   /** The parts of a large response so far, and their size. */
@@ -74,10 +84,10 @@ export class ClientSession {
   }
 
   /** Makes a call that the session accepts. */
-  call(call: SessionCall, cancellation?: Cancellation, followUp?: FollowUp): Promise<Uint8Array> {
+  call(call: OutgoingCall, cancellation?: Cancellation, followUp?: FollowUp): Promise<Uint8Array> {
     do this.lastId = (this.lastId + 1) >>> 0
     while (this.pending.has(this.lastId))
-    this.send({ id: this.lastId, call, followUp: followUp?.call })
+    this.send({ id: this.lastId, call: onWire(call), followUp: followUp && onWire(followUp.call) })
     return this.expect(this.lastId, call, followUp)(cancellation)
   }
 
@@ -92,7 +102,7 @@ export class ClientSession {
   }
 
   /** Registers a call, and returns the function that waits for its response. */
-  private expect(id: number, { timeoutMs }: SessionCall, followUp?: FollowUp) {
+  private expect(id: number, { timeoutMs, problems }: OutgoingCall, followUp?: FollowUp) {
     const abandon = (status: number, reason: string): void => {
       if (this.pending.get(id) !== pending) return
       this.take(id).reject(serviceError(status, reason))
@@ -102,7 +112,7 @@ export class ClientSession {
     const expire = () => abandon(Status.DEADLINE_EXCEEDED, 'the deadline has passed')
     const timer = setTimeout(expire, Math.min(timeoutMs, MAX_TIMER_MS)).unref()
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
-    const pending: PendingCall = { promise, resolve, reject, timer, followUp, parts: [], bytes: 0 }
+    const pending: PendingCall = { promise, resolve, reject, timer, followUp, parts: [], bytes: 0, problems, problemCount: 0 }
     this.pending.set(id, pending)
     return (cancellation?: Cancellation): Promise<Uint8Array> => {
       cancellation?.notify(() => abandon(Status.CANCELLED, 'Cancelled on client'))
@@ -155,6 +165,10 @@ export class ClientSession {
     const pending = this.pending.get(id)
     // The call was canceled while its response was on the way.
     if (pending === undefined) return
+    if (record.problem !== '') {
+      if (pending.problemCount++ < MAX_PROBLEMS) pending.problems?.push(record.problem.slice(0, MAX_PROBLEM_CHARS))
+      return
+    }
     if (hasMore && response.length !== MAX_RECORD_BYTES) throw new Error('a part of a response has the wrong size')
     // A part is a view of its batch, and would keep all of that in memory.
     pending.parts.push(Buffer.from(response))
@@ -180,6 +194,10 @@ export class ClientSession {
     this.observer.onClosed(failure)
     this.settle()
   }
+}
+
+function onWire({ path, request, timeoutMs, allowsConflicts, problems }: OutgoingCall): SessionCall {
+  return { path, request, timeoutMs, allowsConflicts, wantsProblems: problems !== undefined }
 }
 
 function trailersOf({ details, exactError }: ResponseRecord): Metadata {

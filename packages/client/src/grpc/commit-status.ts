@@ -3,9 +3,9 @@
 
 import { setTimeout } from 'node:timers/promises'
 import { CommitStatusRequest, CommitStatusResponse, SignedCommitStatusRequest } from '@heddle/api/internal/model/messages/gateway'
-import type { CommitOutcome, StatusCall } from '../gateway/connection.ts'
-import { IdentityProof, PROVE_IDENTITY, proofMessage, type SessionCall } from '../protocol/session.ts'
-import type { ClientSession, FollowUp } from './client-session.ts'
+import type { CommitOutcome, ProposalCall, StatusCall } from '../gateway/connection.ts'
+import { IdentityProof, PROVE_IDENTITY, proofMessage } from '../protocol/session.ts'
+import type { ClientSession, FollowUp, OutgoingCall } from './client-session.ts'
 import type { Attempt } from './failover.ts'
 import { TICK_MS } from './limits.ts'
 import type { PeerLink } from './peer-link.ts'
@@ -17,8 +17,19 @@ export interface Receipt {
 }
 
 /** Returns a call of the service gateway.Gateway. */
-export function gatewayCall(method: string, request: Uint8Array, timeoutMs: number, allowsConflicts = false): SessionCall {
-  return { path: `/gateway.Gateway/${method}`, request, timeoutMs, allowsConflicts }
+export function gatewayCall(
+  method: string,
+  request: Uint8Array,
+  timeoutMs: number,
+  call?: Pick<ProposalCall, 'avoidConflicts' | 'problems'>,
+): OutgoingCall {
+  return {
+    path: `/gateway.Gateway/${method}`,
+    request,
+    timeoutMs,
+    allowsConflicts: call?.avoidConflicts === false,
+    problems: call?.problems,
+  }
 }
 
 /** Returns the follow-up with which a peer pushes the status of a transaction, if the link's session has proved the client's identity. */

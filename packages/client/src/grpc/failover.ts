@@ -46,7 +46,7 @@ export interface FailoverCall {
   readonly transactionId?: string
   /** For all peers together. */
   readonly timeoutMs: number
-  readonly problems?: string[] | undefined
+  readonly problems?: Pick<string[], 'push'> | undefined
   /** Restricts the call to one peer. */
   readonly only?: GatewayPeer | undefined
 }

@@ -23,6 +23,7 @@ import type {
 } from '../gateway/connection.ts'
 import type { StepTimeouts } from '../gateway/options.ts'
 import { preparedTransaction } from '../gateway/prepared-transaction.ts'
+import { withTraceparent } from '../protocol/traceparent.ts'
 import { gatewayCall, pushedStatus, type Receipt, statusAt } from './commit-status.ts'
 import type { Attempt, Failover, FailoverCall, GatewayPeer } from './failover.ts'
 import { blockAt, blocksAt, chaincodeEventsAt } from './grpc-events.ts'
@@ -58,10 +59,13 @@ export class GrpcGateway implements GatewayConnection {
   }
 
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction['response']> {
-    const request = EvaluateRequest.encode({ ...proposed(call), targetOrganizations: call.organizations ?? [] })
+    const request = withTraceparent(
+      EvaluateRequest.encode({ ...proposed(call), targetOrganizations: call.organizations ?? [] }),
+      call.traceparent,
+    )
     return this.call('evaluate', call, signal, async (attempt) => {
       await this.catchUp(attempt, call.channel)
-      const response = await attempt.link.call(gatewayCall('Evaluate', request, attempt.timeLeft()), attempt.cancellation)
+      const response = await attempt.link.call(gatewayCall('Evaluate', request, attempt.timeLeft(), call), attempt.cancellation)
       const { result } = EvaluateResponse.decode(response)
       if (result === undefined) throw new Error('the response has no result')
       return result
@@ -69,10 +73,13 @@ export class GrpcGateway implements GatewayConnection {
   }
 
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
-    const request = EndorseRequest.encode({ ...proposed(call), endorsingOrganizations: call.organizations ?? [] })
+    const request = withTraceparent(
+      EndorseRequest.encode({ ...proposed(call), endorsingOrganizations: call.organizations ?? [] }),
+      call.traceparent,
+    )
     return this.call('endorse', call, call.cancellation ?? signal, async (attempt) => {
       await this.catchUp(attempt, call.channel)
-      const endorse = gatewayCall('Endorse', request, attempt.timeLeft(), call.avoidConflicts === false)
+      const endorse = gatewayCall('Endorse', request, attempt.timeLeft(), call)
       const response = await attempt.link.call(endorse, attempt.cancellation)
       const payload = decoded(() => EndorseResponse.decode(response))?.preparedTransaction?.payload
       return preparedTransaction(call, payload ?? new Uint8Array(0))
@@ -83,10 +90,13 @@ export class GrpcGateway implements GatewayConnection {
     const { channel, transactionId, payload, signature } = call
     // A listener that the application has opened before must not start after this transaction.
     if (this.listenerStarts.size > 0) await Promise.allSettled(this.listenerStarts)
-    const request = SubmitRequest.encode({ channelId: channel, transactionId, preparedTransaction: { payload, signature } })
+    const request = withTraceparent(
+      SubmitRequest.encode({ channelId: channel, transactionId, preparedTransaction: { payload, signature } }),
+      call.traceparent,
+    )
     return this.call('submit', call, signal, async ({ link, cancellation, timeLeft }) => {
       const followUp = call.awaitsStatus === true ? pushedStatus(link, call, this.timeoutOf('commitStatus')) : undefined
-      await link.call(gatewayCall('Submit', request, timeLeft()), cancellation, followUp)
+      await link.call(gatewayCall('Submit', request, timeLeft(), call), cancellation, followUp)
       return followUp && { link, followUp }
     })
   }

@@ -39,3 +39,7 @@ export const MIN_REDIAL_MS = 100
 
 /** The longest pause before a session is tried again. Calls are ordinary ones during it. */
 export const MAX_SESSION_BACKOFF_MS = 300_000
+
+/** How much of what a peer says about one slow call reaches the error of a timeout. */
+export const MAX_PROBLEMS = 10
+export const MAX_PROBLEM_CHARS = 300

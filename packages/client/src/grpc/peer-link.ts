@@ -2,9 +2,9 @@ import { backoffDelay } from '@heddle/api/internal/concurrency/backoff'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { type InFlightHandle, InFlightSet } from '@heddle/api/internal/concurrency/in-flight'
 import { HEARTBEAT_INTERVAL_MS } from '../protocol/limits.ts'
-import { ALLOW_CONFLICTS, IDENTIFY, SESSION, type SessionCall } from '../protocol/session.ts'
+import { ALLOW_CONFLICTS, IDENTIFY, SESSION } from '../protocol/session.ts'
 import { Status } from '../protocol/status.ts'
-import { ClientSession, type FollowUp } from './client-session.ts'
+import { ClientSession, type FollowUp, type OutgoingCall } from './client-session.ts'
 import type { GrpcChannel } from './grpc-channel.ts'
 import {
   ABANDON_AFTER_MS,
@@ -144,7 +144,7 @@ export class PeerLink {
   }
 
   /** Makes a unary call, in the session if that accepts it. A follow-up is sent only in the session. */
-  async call(call: SessionCall, cancellation?: Cancellation, followUp?: FollowUp): Promise<Uint8Array> {
+  async call(call: OutgoingCall, cancellation?: Cancellation, followUp?: FollowUp): Promise<Uint8Array> {
     const { path, request, timeoutMs, allowsConflicts } = call
     this.requestBytes += request.length
     try {

@@ -19,12 +19,13 @@ export const IDENTIFY = '/heddle.Node/Identify'
 /** With this header, the gateway neither holds a proposal nor holds others for its sake. Its value is ignored. */
 export const ALLOW_CONFLICTS = 'heddle-allow-conflicts'
 
-/** A unary call. `timeoutMs` is 0 if the call has no deadline. */
+/** A unary call. `timeoutMs` is 0 if the call has no deadline. Only a client that sets `wantsProblems` gets records with a `problem`. */
 export const SessionCall = message('heddle.SessionCall', {
   path: string(1),
   request: bytes(2),
   timeoutMs: uint32(3),
   allowsConflicts: bool(4),
+  wantsProblems: bool(5),
 })
 export type SessionCall = Infer<typeof SessionCall>
 
@@ -41,7 +42,10 @@ export type RequestRecord = Infer<typeof RequestRecord>
 
 export const RequestBatch = message('heddle.RequestBatch', { records: repeated(embed(1, RequestRecord)) })
 
-/** The response of a call, or a part of it if `hasMore` is set. A failed call has instead what gRPC would send in its trailers. */
+/**
+ * The response of a call, or a part of it if `hasMore` is set. A failed call has instead what gRPC would send in its trailers. A record
+ * with a `problem` has nothing else, and says what a slow call is waiting for.
+ */
 export const ResponseRecord = message('heddle.ResponseRecord', {
   id: uint32(1),
   response: bytes(2),
@@ -50,6 +54,7 @@ export const ResponseRecord = message('heddle.ResponseRecord', {
   message: string(5),
   details: bytes(6),
   exactError: bytes(7),
+  problem: string(8),
 })
 export type ResponseRecord = Infer<typeof ResponseRecord>
 

@@ -33,6 +33,7 @@ import { wrongLedger } from '../gateway/position.ts'
 import { preparedTransaction } from '../gateway/prepared-transaction.ts'
 import { readExactError } from '../protocol/exact-error.ts'
 import { withSeen } from '../protocol/seen.ts'
+import { withTraceparent } from '../protocol/traceparent.ts'
 
 /** The largest response or event: Fabric's largest message. */
 const MAX_RESPONSE_BYTES = 100 * 1024 * 1024
@@ -54,6 +55,7 @@ interface RelayCall {
   readonly signal: AbortSignal | undefined
   readonly transactionId?: string
   readonly query?: string
+  readonly traceparent?: string | undefined
 }
 
 /** The connection of one gateway to a relay. Everything that it receives is hostile. */
@@ -86,11 +88,14 @@ export class RelayConnection implements GatewayConnection {
     return preparedTransaction(call, payload)
   }
 
-  async submit({ channel, transactionId, payload, signature }: SubmitCall, signal: AbortSignal | undefined): Promise<void> {
+  async submit(
+    { channel, transactionId, payload, signature, traceparent }: SubmitCall,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     // A listener that the application has opened before must not start after this transaction.
     await Promise.allSettled(this.opening)
     const body = SubmitRequest.encode({ channelId: channel, transactionId, preparedTransaction: { payload, signature } })
-    await this.call({ method: 'submit', body, signal, transactionId }, (bytes) => bytes.length === 0 || undefined)
+    await this.call({ method: 'submit', body, signal, transactionId, traceparent }, (bytes) => bytes.length === 0 || undefined)
   }
 
   async commitStatus(call: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome> {
@@ -166,7 +171,9 @@ export class RelayConnection implements GatewayConnection {
 
   /** Returns a successful response, whose body has not been read. */
   private async post(call: RelayCall): Promise<Response> {
-    const { method, body, signal = null, transactionId, query = '' } = call
+    const { method, signal = null, transactionId, query = '' } = call
+    // A header would need the consent of the relay's CORS policy.
+    const body = withTraceparent(call.body, call.traceparent)
     const request = { method: 'POST', headers: { 'content-type': 'application/x-protobuf' }, body: new Uint8Array(body), signal }
     // A redirect could take the transient data to another site.
     const response = await this.send(new URL(method + query, this.url), { ...request, redirect: 'error' }).catch((cause) =>

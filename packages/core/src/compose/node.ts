@@ -3,6 +3,7 @@ import { SIGNATURE_POOL } from '@heddle/api/internal/ports/descriptors/identity'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { withLabels } from '@heddle/api/transport'
 import { InteropRulesToken, NO_INTEROP_RULES } from '../extension-points/interop-rules.ts'
+import { NO_STEP_RECORDER, StepRecorderToken } from '../extension-points/step-recorder.ts'
 import { NO_STORE_GUARD, StoreGuardToken } from '../extension-points/store-guard.ts'
 import { lockNodeFolder } from '../node/node-folder.ts'
 import { Context } from './context.ts'
@@ -94,6 +95,7 @@ export const NODE_PROVIDERS: readonly Provider[] = [
 export const CHANNEL_PROVIDERS: readonly Provider[] = [
   useValue(StoreGuardToken, NO_STORE_GUARD),
   useValue(InteropRulesToken, NO_INTEROP_RULES),
+  useValue(StepRecorderToken, NO_STEP_RECORDER),
   useFactory(
     Tokens.BlockStore,
     { stores: Tokens.BlockStoreProvider, channel, plugins, context, guard: StoreGuardToken },

@@ -6,6 +6,7 @@ import type { Block } from '@heddle/api/ledger'
 import type { Height, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { SnapshotInfo } from '../extension-points/ledger-base.ts'
+import type { StepRecorder } from '../extension-points/step-recorder.ts'
 import type { TrustedMember } from '../private-data/collections.ts'
 
 /** The subset of ChannelConfig that endorsement needs. Each configuration is a distinct object, which caches use as a key. */
@@ -101,6 +102,7 @@ export interface EndorserChannel {
   readonly missingPrivateData?: (() => Promise<readonly object[]>) | undefined
   /** Returns a decoded transaction as JSON data, with the reason if it is invalid. Undefined if the ledger does not have it. */
   readonly explain?: ((txId: string) => Promise<object | undefined>) | undefined
+  readonly steps?: StepRecorder | undefined
   /** Returns the number of the last config block. */
   readonly lastConfigBlock?: (() => Awaitable<number>) | undefined
 }

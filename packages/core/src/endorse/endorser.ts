@@ -4,6 +4,7 @@ import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import type { FormatProvider } from '../channel/policy/transaction-signatures.ts'
+import { NO_STEP, type Step } from '../extension-points/step-recorder.ts'
 import { inject, injectable } from '../injection.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
 import { checkAccess } from './access-control.ts'
@@ -80,11 +81,14 @@ export class Endorser {
     const { call } = proposal instanceof Uint8Array ? options : proposal
     let channel: EndorserChannel | undefined
     let share: Share | undefined
+    let step: Step = NO_STEP
     try {
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
       if (options.evaluate !== true) checkEndorsable(parsed)
       channel = checks.channelOf(parsed)
       const creator = await checks.authenticate(parsed, channel)
+      const request = { transactionId: parsed.txId, traceparent: options.traceparent, clientMspId: creator.mspId }
+      step = channel?.steps?.begin(options.evaluate === true ? 'evaluate' : 'endorse', request) ?? NO_STEP
       share = capacity.admit(creator, channel?.name)
       const { memory } = share
       memory.hold(parsed.proposalBytes.length + parsed.elements * PROPOSAL_ELEMENT_BYTES)
@@ -96,8 +100,8 @@ export class Endorser {
         share.turn = coming instanceof Promise ? await coming : coming
       } else if (system.isBulkRead?.(parsed.args) === true) share.bulkRead = await capacity.bulkReadTurn(creator, call)
       const answer = await (parsed.asOfBlock === undefined
-        ? runner.answer(parsed, channel, creator, options, share)
-        : runner.answerFromPast(parsed, channel, creator, memory))
+        ? runner.answer(parsed, channel, creator, options, share, step)
+        : runner.answerFromPast(parsed, channel, creator, memory, step))
       // If the transaction has committed since the check above, the chaincode may have refused because of its effects.
       if (answer.response!.status >= 400 && options.evaluate !== true && (await channel?.hasTransaction(parsed.txId)))
         throw duplicate(parsed)
@@ -116,8 +120,10 @@ export class Endorser {
     } catch (cause) {
       const error = share?.memory.refusal ?? channel?.mapError?.(cause) ?? cause
       if (error !== call?.signal.reason) this.metrics.failed(channel?.name ?? '', error)
+      step.end(error)
       throw error
     } finally {
+      step.end()
       if (share !== undefined) capacity.release(share)
       this.active--
       if (this.active === 0) this.idle?.resolve()

@@ -33,6 +33,8 @@ export interface EndorseOptions {
   readonly interest?: boolean
   /** The height of the gateway that asks. Private data is distributed by definitions that are at least as new. */
   readonly height?: number
+  /** The W3C trace context of the caller. */
+  readonly traceparent?: string | undefined
   /** The call that brought a serialized proposal. */
   readonly call?: ParsedProposal['call']
 }

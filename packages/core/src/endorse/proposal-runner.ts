@@ -8,6 +8,7 @@ import { MIN_COSTLY_BYTES } from '@heddle/api/internal/model/transaction-cost'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Clock } from '@heddle/api/utilities'
 import { InFlightSet } from '@heddle/api/utilities'
+import { during, type Step } from '../extension-points/step-recorder.ts'
 import { checkAccess } from './access-control.ts'
 import type { Share } from './endorser-capacity.ts'
 import { endorserStopped } from './endorser-capacity.ts'
@@ -98,13 +99,14 @@ export class ProposalRunner {
     creator: Identity,
     { evaluate = false, interest = false, height = 0 }: EndorseOptions,
     { turn, memory }: Share,
+    step: Step,
   ): Promise<ProposalResponse> {
     const simulates = this.host.systemChaincodes.get(proposal.chaincode)?.simulates ?? true
     const simulator = channel === undefined || !simulates ? undefined : await this.host.simulator(channel)
     if (simulator !== undefined) simulator.budget.memory = memory
     const unsigned = evaluate || channel === undefined
     try {
-      const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: evaluate })
+      const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: evaluate, step })
       if (memory.refusal !== undefined) throw memory.refusal
       const results = simulator?.results()
       // A gateway compares an endorsement with that of a member's peer, but nothing checks an evaluation.
@@ -127,7 +129,10 @@ export class ProposalRunner {
       // Distribution waits for other peers, and an open view makes the store keep old values.
       simulator.release()
       turn?.release()
-      await channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height)
+      await during(
+        step.child('distribute private data'),
+        channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height),
+      )
       return answer
     } finally {
       simulator?.release()
@@ -140,6 +145,7 @@ export class ProposalRunner {
     current: EndorserChannel | undefined,
     creator: Identity,
     memory: ProposalMemory,
+    step: Step,
   ): Promise<ProposalResponse> {
     // A contract's own access rules are those of the past too, so this must show no more than the caller could read in the blocks.
     if (current !== undefined) checkAccess('event/Block', current.config, creator)
@@ -151,7 +157,7 @@ export class ProposalRunner {
     })
     simulator.budget.memory = memory
     try {
-      const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: true }, host)
+      const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: true, step }, host)
       const refusal = memory.refusal ?? state.refusal
       if (refusal !== undefined) throw refusal
       return respond(proposal, outcome, simulator.results(), true)

@@ -6,6 +6,7 @@ import type { SimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import type { EmittedEvent } from '@heddle/api/internal/model/called-events'
 import { CALLER_DECORATION } from '@heddle/api/internal/model/namespace'
 import type { Awaitable } from '@heddle/api/utilities'
+import type { Step } from '../extension-points/step-recorder.ts'
 import { checkAccess, checkPeerAccess, isPeerResource } from './access-control.ts'
 import { CallFrame } from './calls/call-frame.ts'
 import type { PartyRecords } from './calls/party-records.ts'
@@ -46,6 +47,7 @@ export interface CallScope {
   readonly simulator: TransactionSimulator | undefined
   readonly creator: Identity
   readonly isEvaluated?: boolean
+  readonly step?: Step
 }
 
 export interface Outcome {
@@ -148,6 +150,7 @@ export class TransactionContext {
     this.ledgers.push(ledger)
     const cancellation = this.cancellationFor(instance)
     const number = ++this.invocations
+    const step = this.own.step?.child('chaincode', name)
     let checked: ChaincodeResponse | undefined
     try {
       const invocation = this.invocation(channel.name, frame, args, isInit, simulator.limits)
@@ -166,8 +169,10 @@ export class TransactionContext {
     } catch (error) {
       // Only a test network throws this, so a calling chaincode must not be able to handle it.
       if (error instanceof ChaincodeError && error.code === 'CHAINCODE_NOT_DETERMINISTIC') this.failure ??= error
+      step?.end(error)
       throw error
     } finally {
+      step?.end()
       this.endLedger(ledger)
       if (cancellation !== undefined) this.cancellations?.delete(cancellation)
       // A callee that is still running would leave a part of its writes.

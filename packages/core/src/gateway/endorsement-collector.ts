@@ -1,5 +1,6 @@
 import type { Deadline, Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import type { ParsedProposal } from '../endorse/proposal.ts'
+import { during, type Step } from '../extension-points/step-recorder.ts'
 import type { EndorserEndpoint } from '../node/directory.ts'
 import { NodeError } from '../node/errors.ts'
 import type { Candidate } from './endorsement-plan.ts'
@@ -23,6 +24,7 @@ export interface EndorsementCollectorDeps {
   readonly deadlines: Deadlines
   /** Called for each organization that obstructed a proposal, once the others have sufficed without it. */
   readonly onReplaced: (mspId: string) => void
+  readonly step: Step
 }
 
 /**
@@ -58,7 +60,12 @@ export class EndorsementCollector {
   start(candidate: Candidate): EndorserCall {
     let call = this.calls.get(candidate.endpoint)
     if (call === undefined) {
-      call = new EndorserCall(candidate, this.proposal, this.height)
+      call = new EndorserCall(
+        candidate,
+        this.proposal,
+        this.height,
+        this.deps.step.child('call endorser', candidate.endpoint.node),
+      )
       this.calls.set(candidate.endpoint, call)
     }
     return call
@@ -155,7 +162,7 @@ class EndorserCall {
   private isInvalid = false
   private overdue: { readonly deadlines: Deadlines; readonly deadline: Deadline; readonly reached: Promise<void> } | undefined
 
-  constructor(candidate: Candidate, proposal: ParsedProposal, height: number) {
+  constructor(candidate: Candidate, proposal: ParsedProposal, height: number, step: Step) {
     const { promise, resolve } = Promise.withResolvers<void>()
     const { node } = candidate.endpoint
     const onUnresponsive = (): void => {
@@ -170,7 +177,7 @@ class EndorserCall {
     }
     this.candidate = candidate
     this.answered = promise
-    this.finished = candidate.endpoint.endorse(proposal, false, height, onUnresponsive).then(
+    this.finished = during(step, candidate.endpoint.endorse(proposal, false, height, onUnresponsive, step.traceparent)).then(
       (response) =>
         finish(
           response.endorsement !== undefined && isSuccess(response.response)

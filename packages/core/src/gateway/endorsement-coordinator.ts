@@ -10,6 +10,7 @@ import { EndorseError, EvaluateError } from '@heddle/client/internal/gateway/err
 import { checkSubmittable } from '@heddle/client/internal/gateway/prepared-transaction'
 import { type ParsedProposal, parseProposalParts } from '../endorse/proposal.ts'
 import type { HeldProposal } from '../extension-points/conflict-avoidance.ts'
+import { during, type Step } from '../extension-points/step-recorder.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../node/directory.ts'
 import { farBehindAmong } from '../node/far-behind.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
@@ -63,7 +64,7 @@ export class EndorsementCoordinator {
   }
 
   /** @throws EvaluateError */
-  async evaluate(peer: PeerChannel, call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
+  async evaluate(peer: PeerChannel, call: ProposalCall, signal: AbortSignal | undefined, step: Step): Promise<ChaincodeResponse> {
     const proposal = parse(
       peer,
       call,
@@ -73,11 +74,16 @@ export class EndorsementCoordinator {
     const hasTransient = proposal.hasTransient
     const endorsers = hasTransient ? peer.privateData.trust.endorsers(this.endorsers()) : this.endorsers()
     const candidates = this.candidates.of(peer.config.membership, endorsers, hasTransient)
-    return evaluateAtAny({ peer, call, proposal, candidates, mspId: this.mspId })
+    return evaluateAtAny({ peer, call, proposal, candidates, mspId: this.mspId, step })
   }
 
   /** @throws EndorseError */
-  async endorse(peer: PeerChannel, call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
+  async endorse(
+    peer: PeerChannel,
+    call: ProposalCall,
+    signal: AbortSignal | undefined,
+    step: Step,
+  ): Promise<PreparedTransaction> {
     const proposal = parse(
       peer,
       call,
@@ -95,7 +101,7 @@ export class EndorsementCoordinator {
       )
     const hold = peer.conflicts.hold(call, proposal, signal)
     try {
-      const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold))
+      const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold, step))
       checkSubmittable(call, transaction, peer)
       checkCost(peer, call, transaction)
       hold?.endorsed(transaction.payload)
@@ -112,6 +118,7 @@ export class EndorsementCoordinator {
     call: ProposalCall,
     proposal: ParsedProposal,
     hold: HeldProposal | undefined,
+    step: Step,
   ): Promise<readonly Endorsed[]> {
     let endorsers = this.endorsers()
     let lag = this.lag(endorsers)
@@ -131,7 +138,7 @@ export class EndorsementCoordinator {
       skipped.push(...far)
       return far.length > 0
     }
-    const collector = new EndorsementCollector(proposal, { mspId: this.mspId, deadlines, onReplaced })
+    const collector = new EndorsementCollector(proposal, { mspId: this.mspId, deadlines, onReplaced, step })
     for (let round = 1; ; round++, endorsers = this.endorsers()) {
       const { committed } = peer
       collector.startRound(committed)
@@ -149,7 +156,10 @@ export class EndorsementCoordinator {
         continue
       }
       const { candidate, response } = collected.first
-      if (hold !== undefined && (await hold.isOutdatedAfterWait(candidate.endpoint, response.payload, committed))) {
+      if (
+        hold !== undefined &&
+        (await during(step.child('hold'), hold.isOutdatedAfterWait(candidate.endpoint, response.payload, committed)))
+      ) {
         // The endorsers are not to blame for the time so far, and may lack the block that ended the wait.
         round = 0
         disagreeingSince = undefined

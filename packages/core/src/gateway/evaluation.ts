@@ -5,6 +5,7 @@ import { messageOf } from '@heddle/api/utilities'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
 import { EvaluateError } from '@heddle/client/internal/gateway/errors'
 import type { ParsedProposal } from '../endorse/proposal.ts'
+import { during, type Step } from '../extension-points/step-recorder.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
 import { transientWithheldMessage } from './endorsement-failures.ts'
 import type { Candidate } from './endorsement-plan.ts'
@@ -31,6 +32,7 @@ interface Evaluation {
   readonly candidates: readonly Candidate[]
   /** The client's organization. Transient data stays in it, unless the client names organizations. */
   readonly mspId: string
+  readonly step: Step
 }
 
 /** Stands for the failure of a peer that was not asked. */
@@ -65,7 +67,9 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
     nodes: candidates,
     async request(candidate, onUnresponsive) {
       if (!mayHavePrivateData(candidate, failures)) throw SKIPPED
-      const { response } = await candidate.endpoint.endorse(proposal, true, peer.committed, onUnresponsive)
+      const { endpoint } = candidate
+      const step = evaluation.step.child('call endorser', endpoint.node)
+      const { response } = await during(step, endpoint.endorse(proposal, true, peer.committed, onUnresponsive, step.traceparent))
       if (isSuccess(response)) return response!
       throw new ChaincodeResponseError(response)
     },

@@ -23,6 +23,7 @@ import type {
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError } from '@heddle/client/internal/gateway/errors'
 import { DEFAULT_TIMEOUTS } from '@heddle/client/internal/gateway/options'
 import { checkAccess, validMember } from '../endorse/access-control.ts'
+import { during } from '../extension-points/step-recorder.ts'
 import { inject, injectable } from '../injection.ts'
 import type { ChannelDirectory } from '../node/directory.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
@@ -86,7 +87,8 @@ export class GatewayService implements GatewayConnection {
     const peer = this.peer(call.channel)
     if (peer === undefined)
       throw new EvaluateError('EVALUATE_UNAVAILABLE', ...this.noPeerError(call.channel, { transactionId: call.transactionId }))
-    return this.service(call.channel).coordinator.evaluate(peer, call, signal)
+    const step = peer.steps.begin('gateway evaluate', call)
+    return during(step, this.service(call.channel).coordinator.evaluate(peer, call, signal, step))
   }
 
   async endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
@@ -104,8 +106,9 @@ export class GatewayService implements GatewayConnection {
         })
       const clock = realClock(peer.environment.clock)
       const startedAt = clock.monotonic()
+      const step = peer.steps.begin('gateway endorse', call)
       try {
-        return await this.service(call.channel).coordinator.endorse(peer, call, signal)
+        return await during(step, this.service(call.channel).coordinator.endorse(peer, call, signal, step))
       } catch (error) {
         // If the peer stopped while its state was being read or the proposal was held, fail over to the next one.
         if (error instanceof EndorseError || peer.running) throw unlessSubmitted(peer, call, error)
@@ -126,9 +129,10 @@ export class GatewayService implements GatewayConnection {
     }
     peer.committer.notifier.expect(transactionId)
     const abandon = peer.conflicts.submitted(transactionId, call.payload)
+    const step = peer.steps.begin('gateway submit', call)
     try {
       const isCommitted = () => committedBefore(peer, transactionId)
-      const ordered = await submitter.submit(call, signal, isCommitted, peer.config.sequence, peer.committed)
+      const ordered = await submitter.submit(call, signal, isCommitted, peer.config.sequence, peer.committed, step)
       if (ordered?.blockNumber === QUEUED.blockNumber)
         return call.acceptsQueued === true ? undefined : await awaitQueued(peer, call, signal)
       if (ordered !== undefined) peer.host.ordered = Math.max(peer.host.ordered, ordered.blockNumber + 1)
@@ -140,17 +144,20 @@ export class GatewayService implements GatewayConnection {
       )
         await assertOrdered(peer, call, ordered.blockNumber)
     } catch (error) {
+      step.end(error)
       abandon?.()
       // The envelope was rejected, so no future block may report it. The transaction may nevertheless be in the ledger
       // already.
       await committedBefore(peer, transactionId)
       throw error
+    } finally {
+      step.end()
     }
   }
 
   /** @param cancellation ends the wait when the caller is no longer interested */
   async commitStatus(
-    { channel, transactionId, identity }: StatusCall,
+    { channel, transactionId, identity, problems }: StatusCall,
     cancellation: Cancellation | undefined,
   ): Promise<CommitOutcome> {
     this.checkChannel(channel)
@@ -164,6 +171,7 @@ export class GatewayService implements GatewayConnection {
         const data = { transactionId }
         return new CommitStatusError('COMMIT_STATUS_REFUSED', message, data, { cause: reason })
       })
+      problems?.push(`${peer.node} was waiting for its block`)
       try {
         const outcome = await untilOvertaken(
           peer,

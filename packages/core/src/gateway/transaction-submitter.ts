@@ -5,6 +5,7 @@ import type { Ordered } from '@heddle/api/ordering-service'
 import { messageOf } from '@heddle/api/utilities'
 import type { SubmitCall } from '@heddle/client/internal/gateway/connection'
 import { type ErrorDetail, reasonOf, SubmitError } from '@heddle/client/internal/gateway/errors'
+import { during, NO_STEP, type Step } from '../extension-points/step-recorder.ts'
 import type { BroadcastEndpoint } from './broadcast/broadcast-endpoint.ts'
 import { isOutdated } from './broadcast/broadcast-endpoint.ts'
 import type { BroadcastFailure } from './broadcast/broadcast-in-turn.ts'
@@ -41,13 +42,14 @@ export class TransactionSubmitter {
     isCommitted: () => Promise<boolean>,
     configSequence = 0,
     height = 0,
+    step: Step = NO_STEP,
   ): Promise<Ordered | undefined> {
     const { transactionId } = call
     const envelope = new EnvelopeView(encodeEnvelope(call.payload, call.signature))
     const send = async (orderer: BroadcastEndpoint, onUnresponsive: () => void): Promise<Ordered> => {
       this.addInFlight(orderer, 1)
       try {
-        return await orderer.broadcast(envelope, signal, onUnresponsive, height)
+        return await during(step.child('call orderer', orderer.node), orderer.broadcast(envelope, signal, onUnresponsive, height))
       } finally {
         this.addInFlight(orderer, -1)
       }

@@ -22,8 +22,15 @@ export interface EndorserEndpoint {
    * @param height the height of the client's peer. An endorser that is committing the last of these blocks finishes
    * first, so that both peers read the same state and no retry is needed.
    * @param onUnresponsive called when the peer misses a heartbeat or is waiting for a backend; it may still respond
+   * @param traceparent the W3C trace context of the call
    */
-  endorse(proposal: ParsedProposal, evaluate: boolean, height: number, onUnresponsive?: () => void): Promise<ProposalResponse>
+  endorse(
+    proposal: ParsedProposal,
+    evaluate: boolean,
+    height: number,
+    onUnresponsive?: () => void,
+    traceparent?: string,
+  ): Promise<ProposalResponse>
   /** The number of committed blocks, if known. */
   readonly height: number | undefined
   /** Whether `height` is current. Otherwise it comes from the last response, and the peer may be far past it. */

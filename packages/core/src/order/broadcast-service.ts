@@ -17,6 +17,7 @@ import type { ChainGuard } from '../extension-points/chain-guard.ts'
 import { ChainGuardToken } from '../extension-points/chain-guard.ts'
 import type { InteropRules } from '../extension-points/interop-rules.ts'
 import { InteropRulesToken } from '../extension-points/interop-rules.ts'
+import { during, type StepRecorder, StepRecorderToken } from '../extension-points/step-recorder.ts'
 import { inject, injectable } from '../injection.ts'
 import type { ConfigProcessor } from './config-processor.ts'
 import { ConfigProcessorToken } from './config-processor.ts'
@@ -65,6 +66,7 @@ export class BroadcastService {
     @inject(OrderingMetricsToken) private readonly metrics: OrderingMetrics,
     @inject(ChainGuardToken) private readonly guard: ChainGuard,
     @inject(InteropRulesToken) private readonly interop: InteropRules,
+    @inject(StepRecorderToken) private readonly steps: StepRecorder,
   ) {
     this.clock = clock
     this.logger = logger.child({ subsystem: 'order', channel })
@@ -98,7 +100,7 @@ export class BroadcastService {
       const duplicate = this.inFlight.findDuplicate(view)
       if (duplicate !== undefined) return duplicate.wait(signal).then(asCopy)
       const entry = this.inFlight.add(view)
-      const outcome = entry.wait(signal)
+      const outcome = during(this.steps.begin('order', { transactionId: view.txId }), entry.wait(signal))
       if (kind === 'normal') this.unlessOrdered(entry, () => this.processNormal(entry))
       else this.processConfig(entry).catch((error) => this.fail(entry, error))
       return outcome

@@ -23,6 +23,7 @@ type CallStream = ServerHttp2Stream & { [CALL]?: Http2Call | undefined }
 
 /** A call on an HTTP/2 stream of its own, as gRPC defines it. */
 export class Http2Call extends ServerCall implements SessionStream {
+  readonly traceparent: string | undefined
   private readonly stream: CallStream
   /** Undefined once the call takes no more messages, so that an incomplete one is freed. */
   private reader: FrameReader | undefined
@@ -57,6 +58,7 @@ export class Http2Call extends ServerCall implements SessionStream {
     const path = headers[':path'] ?? ''
     super({ path, allowsConflicts: ALLOW_CONFLICTS in headers, wantsExactError: EXACT_ERROR in headers }, method, context)
     this.stream = stream
+    this.traceparent = headers.traceparent?.toString()
     const messageBytes = method.kind === 'session' ? MAX_BATCH_BYTES : context.limits.messageBytes
     this.reader = new FrameReader(messageBytes, (bytes) => {
       this.incompleteBytes = bytes

@@ -19,6 +19,10 @@ export interface Call {
   readonly cancellation: Cancellation
   /** Whether the request has the header {@link ALLOW_CONFLICTS}. */
   readonly allowsConflicts: boolean
+  /** The request's header of that name. */
+  readonly traceparent?: string | undefined
+  /** Tells the client what a slow call is waiting for, if the client can receive that. */
+  readonly problems?: Pick<string[], 'push'> | undefined
   /** Whether the client is Heddle's own, which asks for the exact form of errors. */
   readonly wantsExactError: boolean
   /** The milliseconds until the client's deadline, or Infinity. */

@@ -187,14 +187,22 @@ export class ServerSession implements StreamReceiver, SessionState {
 
 /** A unary call that travels as records of a session. */
 class RecordCall extends ServerCall {
+  readonly problems: Pick<string[], 'push'> | undefined
+
   constructor(
     readonly session: ServerSession,
     readonly id: number,
-    { path, allowsConflicts }: SessionCall,
+    { path, allowsConflicts, wantsProblems }: SessionCall,
     method: UnaryMethod,
     public followUp: SessionCall | undefined,
   ) {
     super({ path, allowsConflicts, wantsExactError: true }, method, session.context)
+    this.problems = wantsProblems ? this : undefined
+  }
+
+  push(problem: string): number {
+    if (!this.ended) this.session.enqueue(Symbol(), { id: this.id, problem })
+    return 0
   }
 
   /** A session closes its calls as soon as it ends. */

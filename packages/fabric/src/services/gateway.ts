@@ -23,6 +23,7 @@ import {
   SESSION,
   Status,
   seenIn,
+  traceparentIn,
 } from '@heddle/client/protocol'
 import { systemClock } from '@heddle/sdk'
 import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
@@ -104,7 +105,7 @@ class GatewayHandler {
     if (facts.channel === '') throw invalid(`${unpacking}: no channel id provided`)
     if (facts.chaincode === '') throw invalid(`${unpacking}: no chaincode name is provided, channel id [${facts.channel}]`)
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
-    const evaluating = this.peer.gateway.evaluate(proposalCall(signed, facts, named, call), undefined)
+    const evaluating = this.peer.gateway.evaluate(proposalCall(signed, facts, named, call, bytes), undefined)
     const result = await inTime(this.endorseDeadlines, evaluating, 'evaluate timeout expired').catch((error) =>
       Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)),
     )
@@ -119,7 +120,7 @@ class GatewayHandler {
       throw invalid('the proposed transaction must contain a signed proposal')
     const facts = decoding('error unmarshalling Proposal', () => new ProposalFacts(signed.proposalBytes))
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
-    const endorsing = this.peer.gateway.endorse(proposalCall(signed, facts, named, call), undefined)
+    const endorsing = this.peer.gateway.endorse(proposalCall(signed, facts, named, call, bytes), undefined)
     const prepared = await inTime(
       this.endorseDeadlines,
       endorsing,
@@ -138,10 +139,12 @@ class GatewayHandler {
     if (envelope === undefined) throw invalid('a prepared transaction is required')
     if (envelope.signature.length === 0) throw invalid('prepared transaction must be signed')
     const { payload, signature } = envelope
+    const { problems } = call
+    const traceparent = traceparentIn(bytes) ?? call.traceparent
     // An envelope does not identify the connection, because every member can copy one from a block.
     const submitting = this.signals.run(call.cancellation, (signal) =>
       this.peer.gateway.submit(
-        { channel: channelId, transactionId, payload, signature, acceptsQueued: !call.wantsExactError },
+        { channel: channelId, transactionId, payload, signature, acceptsQueued: !call.wantsExactError, problems, traceparent },
         signal,
       ),
     )
@@ -219,12 +222,31 @@ class GatewayHandler {
   }
 }
 
-function proposalCall({ proposalBytes, signature }: SignedProposal, facts: ProposalFacts, named: readonly string[], call: Call) {
+function proposalCall(
+  { proposalBytes, signature }: SignedProposal,
+  facts: ProposalFacts,
+  named: readonly string[],
+  call: Call,
+  request: Uint8Array,
+) {
   const { channel, chaincode, transactionId } = facts
-  const { cancellation, timeLeft: timeout } = call
+  const { cancellation, problems, timeLeft: timeout } = call
+  const traceparent = traceparentIn(request) ?? call.traceparent
   const organizations = named.length === 0 ? undefined : named
   const avoidConflicts = !call.allowsConflicts
-  return { channel, chaincode, transactionId, proposalBytes, signature, organizations, avoidConflicts, timeout, cancellation }
+  return {
+    channel,
+    chaincode,
+    transactionId,
+    proposalBytes,
+    signature,
+    organizations,
+    avoidConflicts,
+    timeout,
+    cancellation,
+    problems,
+    traceparent,
+  }
 }
 
 /** Fails a call that exceeds the service's timeout. The gRPC server enforces the client's own deadline. */

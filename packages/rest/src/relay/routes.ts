@@ -16,7 +16,7 @@ import {
   SubmitRequest,
 } from '@heddle/api/model'
 import { anonymous, FairPool } from '@heddle/api/utilities'
-import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA, seenIn } from '@heddle/client/protocol'
+import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA, seenIn, traceparentIn } from '@heddle/client/protocol'
 import { HeddleError, type PeerHost } from '@heddle/sdk'
 import { Cancellation } from '@heddle/sdk/host'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -74,14 +74,23 @@ export function relayRoutes(
 
   unary('evaluate', async ({ body }, cancellation) => {
     const { proposedTransaction, targetOrganizations } = EvaluateRequest.decode(body, LIMITS)
-    const call = { ...proposalCall('evaluate', proposedTransaction, targetOrganizations), cancellation }
+    const call = {
+      ...proposalCall('evaluate', proposedTransaction, targetOrganizations),
+      cancellation,
+      traceparent: traceparentIn(body),
+    }
     return EvaluateResponse.encode({ result: await connection.evaluate(call, cancellation.signal) })
   })
 
   unary('endorse', async ({ body, query }, cancellation) => {
     const { proposedTransaction, endorsingOrganizations } = EndorseRequest.decode(body, LIMITS)
     const avoidConflicts = query.avoidConflicts !== 'false'
-    const call = { ...proposalCall('endorse', proposedTransaction, endorsingOrganizations), avoidConflicts, cancellation }
+    const call = {
+      ...proposalCall('endorse', proposedTransaction, endorsingOrganizations),
+      avoidConflicts,
+      cancellation,
+      traceparent: traceparentIn(body),
+    }
     const prepared = await connection.endorse(call, cancellation.signal)
     checkSubmittable(call, prepared)
     if (call.receiptFor !== undefined) policy.receipt(call.receiptFor, prepared.response.payload)
@@ -91,7 +100,8 @@ export function relayRoutes(
   unary('submit', async ({ body }, cancellation) => {
     const { preparedTransaction: envelope } = SubmitRequest.decode(body, LIMITS)
     if (envelope === undefined) throw new RestError('REST_BAD_REQUEST', 'the request has no transaction')
-    await connection.submit({ ...envelope, ...policy.transaction(envelope.payload) }, cancellation.signal)
+    const call = { ...envelope, ...policy.transaction(envelope.payload), traceparent: traceparentIn(body) }
+    await connection.submit(call, cancellation.signal)
     return new Uint8Array(0)
   })
 

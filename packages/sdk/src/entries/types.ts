@@ -110,6 +110,7 @@ export type { DeliverOptions } from '@heddle/core/internal/deliver/peer/deliver-
 export type { ChainConflict, RecoveryStatus } from '@heddle/core/internal/extension-points/chain-guard'
 export type { HotKey, KeyView } from '@heddle/core/internal/extension-points/conflict-avoidance'
 export type { SnapshotInfo } from '@heddle/core/internal/extension-points/ledger-base'
+export type { StepName, Timeline, TimelineStep } from '@heddle/core/internal/extension-points/step-recorder'
 export type { PeerChannelCondition } from '@heddle/core/internal/node/peer/peer-channel'
 export type { OrderingCondition } from '@heddle/core/internal/order/ordering-host'
 export type { MspChange } from '@heddle/core/internal/private-data/distribution/msp-trust'

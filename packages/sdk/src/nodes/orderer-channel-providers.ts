@@ -15,6 +15,7 @@ import { FABRIC_CHANNELS } from '../features/fabric-channels/providers.ts'
 import { MIGRATION } from '../features/migration/providers.ts'
 import { RECOVERY } from '../features/recovery/providers.ts'
 import { ORDERER_STATUS } from '../features/status/providers.ts'
+import { TRACING } from '../features/tracing/providers.ts'
 import { ORDERER_UPKEEP } from '../features/upkeep/providers.ts'
 import { withdrawBroadcast } from '../rpc/broadcaster.ts'
 import { serveBroadcast } from '../rpc/orderer-over-transport.ts'
@@ -84,6 +85,7 @@ export const ORDERER_CHANNEL: readonly Provider[] = [
   SETTINGS,
   ...ORDERER_CHANNEL_PROVIDERS,
   ...FABRIC_CHANNELS,
+  ...TRACING,
   ...whenOpen(...SERVING),
   ...RECOVERY,
   ...ORDERER_STATUS,

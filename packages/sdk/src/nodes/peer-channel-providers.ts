@@ -25,6 +25,7 @@ import { FABRIC_CHANNELS } from '../features/fabric-channels/providers.ts'
 import { KEY_HOLDS } from '../features/key-holds/providers.ts'
 import { SNAPSHOTS } from '../features/snapshots/providers.ts'
 import { PEER_STATUS } from '../features/status/providers.ts'
+import { TRACING } from '../features/tracing/providers.ts'
 import { PEER_UPKEEP } from '../features/upkeep/providers.ts'
 import { serveEndorser, withdrawEndorser } from '../rpc/endorser-over-transport.ts'
 import { ConfigChainToken, NodeDepsToken, OtherNodesToken, SupervisionToken } from './node-deps.ts'
@@ -130,6 +131,7 @@ export const PEER_CHANNEL: readonly Provider[] = [
   ...whenOpen(SUPERVISE),
   ...KEY_HOLDS,
   ...FABRIC_CHANNELS,
+  ...TRACING,
   // A requested snapshot must begin before the next block arrives.
   ...SNAPSHOTS,
   ...whenOpen(...SERVING),

@@ -4,6 +4,7 @@ import { MIN_COUNTED_ENDORSEMENT_BYTES } from '@heddle/api/internal/endorsement/
 import { ProposalResponse } from '@heddle/api/model'
 import type { Transport } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
+import { traceparentIn, withTraceparent } from '@heddle/client/internal/protocol/traceparent'
 import { type ParsedProposal, parseProposal } from '@heddle/core'
 import { EndorserError } from '@heddle/core/internal/endorse/errors'
 import type { EndorserEndpoint } from '@heddle/core/internal/node/directory'
@@ -57,7 +58,8 @@ export function serveEndorser(transport: Pick<Transport, 'onRequest'>, channel: 
     if (proposal.channelId !== channel) throw badRequest()
     if (endpoint.isUnresponsive === true && first === ask)
       throw new NodeError('NODE_BACKEND_DOWN', `peer ${node.name} is waiting for a backend`, { node: node.name })
-    const response = await endpoint.endorse(proposal, ask === RequestType.EVALUATE, readHeight(request, 1))
+    const evaluate = ask === RequestType.EVALUATE
+    const response = await endpoint.endorse(proposal, evaluate, readHeight(request, 1), undefined, traceparentIn(proposal.bytes))
     return withHeight(endpoint.height, ProposalResponse.encode(response))
   })
 }
@@ -119,8 +121,15 @@ export class RemoteEndorser implements EndorserEndpoint {
     return Buffer.compare(this.mspDefinition, mspDefinitionOf(this.deps)) === 0
   }
 
-  endorse(proposal: ParsedProposal, evaluate: boolean, height: number, onUnresponsive?: () => void): Promise<ProposalResponse> {
-    const send = (signal?: AbortSignal) => this.send(proposal, evaluate, height, signal, onUnresponsive)
+  endorse(
+    proposal: ParsedProposal,
+    evaluate: boolean,
+    height: number,
+    onUnresponsive?: () => void,
+    traceparent?: string,
+  ): Promise<ProposalResponse> {
+    const send = (signal?: AbortSignal) =>
+      this.send(withTraceparent(proposal.bytes, traceparent), evaluate, height, signal, onUnresponsive)
     // A signal costs more than a small proposal holds.
     const canceled = proposal.proposalBytes.length < MIN_COUNTED_ENDORSEMENT_BYTES ? undefined : proposal.call?.signal
     if (!proposal.hasTransient) return send(canceled)
@@ -147,7 +156,7 @@ export class RemoteEndorser implements EndorserEndpoint {
   }
 
   private async send(
-    { bytes }: ParsedProposal,
+    bytes: Uint8Array,
     evaluate: boolean,
     height: number,
     signal: AbortSignal | undefined,

@@ -11,6 +11,7 @@ import { RECOVERY } from '../../src/features/recovery/providers.ts'
 import { ORDERER_CHANNEL } from '../../src/nodes/orderer-channel-providers.ts'
 
 vi.mock('../../src/features/key-holds/providers.ts', () => ({ KEY_HOLDS: [] }))
+vi.mock('../../src/features/tracing/providers.ts', () => ({ TRACING: [] }))
 vi.mock('../../src/features/fabric-channels/providers.ts', () => ({ FABRIC_CHANNELS: [] }))
 vi.mock('../../src/features/snapshots/providers.ts', async (original) => ({ ...(await original<object>()), SNAPSHOTS: [] }))
 vi.mock('../../src/features/status/providers.ts', () => ({ PEER_STATUS: [], ORDERER_STATUS: [] }))

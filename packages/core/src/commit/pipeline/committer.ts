@@ -12,6 +12,7 @@ import { keepAlive } from '../../concurrency/keep-alive.ts'
 import { ChainTail } from '../../deliver/chain-tail.ts'
 import type { CommitGuard } from '../../extension-points/commit-guard.ts'
 import { CommitGuardToken } from '../../extension-points/commit-guard.ts'
+import { during, NO_STEP, type StepRecorder, StepRecorderToken } from '../../extension-points/step-recorder.ts'
 import { inject, injectable } from '../../injection.ts'
 import { NodeError } from '../../node/errors.ts'
 import { checkJoinBlock } from '../../node/open-chain.ts'
@@ -71,6 +72,7 @@ export class Committer {
     @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
     @inject(CommitterOptionsToken) private readonly options: CommitterOptions,
     @inject(CommitGuardToken) private readonly guard: CommitGuard,
+    @inject(StepRecorderToken) private readonly recorder: StepRecorder,
   ) {
     this.clock = clock
     this.logger = logger.child({ subsystem: 'peer', channel })
@@ -254,21 +256,28 @@ export class Committer {
 
   private async drain(): Promise<void> {
     const { queue, ledger, steps } = this
+    let step = NO_STEP
     try {
       for (let next = queue[0]; next !== undefined; next = queue[0]) {
         const started = this.clock.monotonic()
-        const validated = await steps.validate(next, this.config)
+        step = this.recorder.beginCommit(next.block.number)
+        const validated = await during(step.child('validate'), steps.validate(next, this.config))
         const obtaining = steps.obtainPrivateData(next.block, validated.flags)
         if (obtaining !== undefined) {
-          await obtaining
+          await during(step.child('fetch private data'), obtaining)
           // The stop may have cut the collection short. The block is validated again after the next start.
           if (!this.running) break
         }
-        const stored = await this.commitMutex.run(() => ledger.commit(validated))
+        const stored = await during(
+          step.child('store'),
+          this.commitMutex.run(() => ledger.commit(validated)),
+        )
         this.publish(stored, validated, started)
+        step.committed(validated.txIds)
         if (!this.running) break
       }
     } catch (error) {
+      step.end(error)
       this.halt(error)
     } finally {
       this.draining = undefined

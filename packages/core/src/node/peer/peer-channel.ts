@@ -15,6 +15,7 @@ import type { InteropRules } from '../../extension-points/interop-rules.ts'
 import { InteropRulesToken } from '../../extension-points/interop-rules.ts'
 import type { ProblemReport } from '../../extension-points/problem-report.ts'
 import { ProblemReportToken } from '../../extension-points/problem-report.ts'
+import { type StepRecorder, StepRecorderToken } from '../../extension-points/step-recorder.ts'
 import { inject, injectable } from '../../injection.ts'
 import { type ChaincodeRegistry, ChaincodeRegistryToken } from '../../lifecycle/running/chaincode-registry.ts'
 import { type ChannelIndexes, ChannelIndexesToken } from '../../lifecycle/running/channel-indexes.ts'
@@ -72,6 +73,7 @@ export class PeerChannel {
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
     @inject(ConflictAvoidanceToken) readonly conflicts: ConflictAvoidance,
     @inject(InteropRulesToken) readonly interop: InteropRules,
+    @inject(StepRecorderToken) readonly steps: StepRecorder,
     @inject(ProblemReportToken) readonly problem: ProblemReport,
     @inject(ExplainTransactionToken) private readonly explain: ExplainTransaction,
   ) {
@@ -201,6 +203,7 @@ export class PeerChannel {
       past: this.historyStore && { index: this.historyStore, indexed: () => this.commitStored() },
       missingPrivateData: () => this.privateData.missing(),
       explain: (txId) => this.explain(ledger, txId),
+      steps: this.steps,
       lastConfigBlock: () => committer.configBlock,
       mapError: (cause) => this.retryableIfBehind(cause),
     }

@@ -231,11 +231,11 @@ export class PeerNode {
       get isFarBehind() {
         return peer.joined.get(channel)?.catchUpTarget !== undefined
       },
-      endorse: (proposal, evaluate, height, onUnresponsive) => {
+      endorse: (proposal, evaluate, height, onUnresponsive, traceparent) => {
         if (!peer.running) return Promise.reject(notRunning('peer', peer.name))
         if (peer.retrier.isOutage) onUnresponsive?.()
         const settling = peer.joined.get(channel)?.committer.settle(height)
-        const options = { evaluate, interest: true, height }
+        const options = { evaluate, interest: true, height, traceparent }
         if (settling !== undefined) return settling.then(() => peer.endorser.processProposal(proposal, options))
         try {
           return peer.endorser.processProposal(proposal, options)

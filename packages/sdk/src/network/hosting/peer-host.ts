@@ -22,6 +22,11 @@ export interface PeerHostDeps {
 export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
   const { environment, organizations, gateways } = deps
   const { name: node, mspId } = peer
+  const served = (channel: string) => {
+    const found = peer.channel(channel)
+    if (found === undefined) throw new NodeError('NODE_STOPPED', `${node} does not serve channel ${channel} now`, { node })
+    return found
+  }
   return {
     node,
     mspId,
@@ -37,9 +42,7 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
     gateway: gateways.ofPeer(peer),
     connect: (identity) => gateways.connect(identity, {}),
     async authenticate(channel, request) {
-      const config = peer.node?.channel(channel)?.config
-      if (config === undefined) throw new NodeError('NODE_STOPPED', `${node} does not serve channel ${channel} now`, { node })
-      return signerOf(request, config.membership, organizations.provider, environment.clock.now())
+      return signerOf(request, served(channel).config.membership, organizations.provider, environment.clock.now())
     },
     signer: (identity, privateKey) => organizations.provider.signer(identity, privateKey),
     users: () => localUsers(organizations),
@@ -52,6 +55,7 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
     mspIdsOf: (certificate) => mspIdsOf(organizations, certificate),
     status: (channel, caller) => peer.status(channel, caller),
     nodes: async (channel) => (await peer.status(channel)).nodes,
+    timeline: async (channel, transactionId, caller) => served(channel).steps.timeline(transactionId, caller?.mspId ?? mspId),
   }
 }
 

@@ -3,6 +3,7 @@ import type { Environment } from '@heddle/api/utilities'
 import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
 import type { Gateway } from '@heddle/client/internal/gateway/gateway'
 import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
+import type { Timeline } from '@heddle/core/internal/extension-points/step-recorder'
 import type { LedgerReader } from '@heddle/core/internal/node/peer/ledger-reader'
 import type { ChannelNode, ChannelStatus, StatusCaller } from '../../features/status/channel-status.ts'
 
@@ -49,4 +50,11 @@ export interface PeerHost {
   status(channel: string, caller?: StatusCaller): Promise<ChannelStatus>
   /** Returns the nodes of `status`. */
   nodes(channel: string): Promise<readonly ChannelNode[]>
+  /**
+   * Finds out where a recent transaction has spent its time. It waits at most 1.2 s for other nodes.
+   *
+   * @param caller as for `status`
+   * @throws NodeError NODE_STOPPED if the peer does not serve the channel now
+   */
+  timeline(channel: string, transactionId: string, caller?: Pick<StatusCaller, 'mspId'>): Promise<Timeline>
 }

@@ -18,6 +18,7 @@ const ADDITIONS: ReadonlyMap<string, string> = new Map([
   ['GetChannelNodes', 'GetChainInfo'],
   ['GetChannelStatus', 'GetChainInfo'],
   ['ExplainTransaction', 'GetTransactionByID'],
+  ['TraceTransaction', 'GetTransactionByID'],
 ])
 
 /** The functions that load no block. GetChainInfo loads the last one. */
@@ -49,6 +50,10 @@ const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
   ['GetTransactionByID', (blocks, txId) => processedTransaction(blocks, txId)],
   ['GetMissingPrivateData', async (_blocks, _argument, channel) => json((await channel.missingPrivateData?.()) ?? [])],
   ['ExplainTransaction', async (_blocks, txId, channel) => json(await channel.explain?.(Buffer.from(txId).toString()))],
+  [
+    'TraceTransaction',
+    async (_blocks, txId, { steps }, { mspId }) => json(await steps?.timeline(Buffer.from(txId).toString(), mspId)),
+  ],
 ])
 
 /** Fabric's `qscc`, which returns blocks and transactions to the readers of a channel. It uses no simulator. */

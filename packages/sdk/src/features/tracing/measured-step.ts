@@ -1,0 +1,63 @@
+import { endSpan, errorTypeOf, traceparentOf } from '@heddle/client/internal/gateway/spans'
+import type { Step, StepName } from '@heddle/core/internal/extension-points/step-recorder'
+import { NO_STEP } from '@heddle/core/internal/extension-points/step-recorder'
+import type { Span } from '@opentelemetry/api'
+import { MAX_PARTS } from './limits.ts'
+
+/** What a step needs from its recorder. */
+export interface StepOwner {
+  /** Returns the monotonic time. */
+  now(): number
+  startPartSpan(part: MeasuredStep, parent: Span): Span
+}
+
+/** One measurement, from which the span, the log line and the row of a timeline are all made. */
+export class MeasuredStep implements Step {
+  readonly startedAt: number
+  endedAt: number | undefined
+  error: string | undefined
+  parts: MeasuredStep[] | undefined
+  /** Without a span of its own, a step passes on the context of its caller. */
+  traceparent: string | undefined
+  private span: Span | undefined
+
+  constructor(
+    protected readonly owner: StepOwner,
+    readonly name: StepName,
+    readonly subject?: string,
+  ) {
+    this.startedAt = owner.now()
+  }
+
+  /** In milliseconds, and so far if the step is running. */
+  get duration(): number {
+    return (this.endedAt ?? this.owner.now()) - this.startedAt
+  }
+
+  child(name: StepName, subject?: string): Step {
+    if (this.parts?.length === MAX_PARTS) return NO_STEP
+    const part = new MeasuredStep(this.owner, name, subject)
+    part.traceparent = this.traceparent
+    if (this.span !== undefined) part.recordIn(this.owner.startPartSpan(part, this.span))
+    if (this.parts === undefined) this.parts = [part]
+    else this.parts.push(part)
+    return part
+  }
+
+  recordIn(span: Span): void {
+    if (!span.isRecording()) return
+    this.span = span
+    this.traceparent = traceparentOf(span)
+  }
+
+  end(error?: unknown): void {
+    if (this.endedAt !== undefined) return
+    this.endedAt = this.owner.now()
+    if (error !== undefined) this.error = errorTypeOf(error)
+    if (this.span !== undefined) endSpan(this.span, this.error, this.endedAt)
+    this.span = undefined
+    this.onEnd()
+  }
+
+  protected onEnd(): void {}
+}

@@ -1,0 +1,139 @@
+import { type Deadline, Deadlines, type Expiring } from '@heddle/api/internal/concurrency/deadlines'
+import type { Clock, Logger } from '@heddle/api/utilities'
+import type { BlockStep, Step, StepName, StepRequest } from '@heddle/core/internal/extension-points/step-recorder'
+import { NO_STEP } from '@heddle/core/internal/extension-points/step-recorder'
+import type { Span } from '@opentelemetry/api'
+import { NOTABLE_STEP_MS, NOTABLE_STEPS, RECENT_STEPS, WAIT_CHECK_INTERVAL_MS } from './limits.ts'
+import { MeasuredStep, type StepOwner } from './measured-step.ts'
+import { StepLog } from './step-log.ts'
+import { StepSpans } from './step-spans.ts'
+
+/** The length of every ID that an endorser accepts. */
+const ID_LENGTH = 64
+
+interface RecentStepsDeps {
+  readonly node: string
+  readonly channel: string
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** The last entries that were added. */
+class Ring<T> {
+  readonly entries: T[] = []
+  private added = 0
+
+  constructor(private readonly capacity: number) {}
+
+  add(entry: T): void {
+    this.entries[this.added++ % this.capacity] = entry
+  }
+}
+
+/** Measures the steps of one channel on one node, and keeps the latest. It has no index, because a search is rare. */
+export class RecentSteps implements StepOwner {
+  readonly node: string
+  readonly waitChecks: Deadlines
+  private readonly clock: Clock
+  private readonly log: StepLog
+  private readonly spans: StepSpans
+  private readonly recent = new Ring<RootStep>(RECENT_STEPS)
+  private readonly notable = new Ring<RootStep>(NOTABLE_STEPS)
+
+  constructor({ node, channel, clock, logger }: RecentStepsDeps) {
+    this.node = node
+    this.clock = clock
+    this.waitChecks = new Deadlines(clock, WAIT_CHECK_INTERVAL_MS)
+    this.log = new StepLog(logger)
+    this.spans = new StepSpans(node, channel)
+  }
+
+  now(): number {
+    return this.clock.monotonic()
+  }
+
+  begin(name: StepName, { transactionId, traceparent, problems, clientMspId }: StepRequest): Step {
+    if (transactionId.length !== ID_LENGTH) return NO_STEP
+    const step = new RootStep(this, name, transactionId, clientMspId)
+    // Anything else is malformed, and may be large.
+    if (traceparent?.length === 55) step.traceparent = traceparent
+    const span = this.spans.start(step, transactionId, step.traceparent)
+    if (span !== undefined) step.recordIn(span)
+    if (problems !== undefined) step.reportWaitsTo(problems)
+    // Queries would displace the transactions.
+    if (name !== 'evaluate' && name !== 'gateway evaluate') this.recent.add(step)
+    return step
+  }
+
+  beginCommit(blockNumber: number): BlockStep {
+    const step = new RootStep(this, 'commit', blockNumber)
+    this.recent.add(step)
+    return step
+  }
+
+  /** Returns the steps of a transaction and of its block, oldest first. */
+  find(transactionId: string, blockNumber: number | undefined): RootStep[] {
+    const isWanted = ({ of }: RootStep): boolean => of === transactionId || of === blockNumber
+    const found = new Set([...this.recent.entries.filter(isWanted), ...this.notable.entries.filter(isWanted)])
+    return [...found].sort((a, b) => a.startedAt - b.startedAt)
+  }
+
+  startPartSpan(part: MeasuredStep, parent: Span): Span {
+    return this.spans.startPart(part, parent)
+  }
+
+  ended(step: RootStep): void {
+    if (step.duration >= NOTABLE_STEP_MS) this.notable.add(step)
+    if (typeof step.of === 'string') this.log.finished(step, step.of)
+  }
+
+  committed(step: RootStep, transactionIds: readonly string[]): void {
+    for (const transactionId of transactionIds) {
+      if (transactionId.length !== ID_LENGTH) continue
+      this.log.finished(step, transactionId, step.of as number)
+      this.spans.recordCommit(step, step.of as number, transactionId)
+    }
+  }
+}
+
+/** A step that is no part of another. */
+export class RootStep extends MeasuredStep implements BlockStep, Expiring {
+  private waits: { readonly problems: Pick<string[], 'push'>; check: Deadline; last: string } | undefined
+
+  /** @param of a transaction ID, or the number of a block */
+  constructor(
+    protected override readonly owner: RecentSteps,
+    name: StepName,
+    readonly of: string | number,
+    readonly clientMspId?: string,
+  ) {
+    super(owner, name)
+  }
+
+  committed(transactionIds: readonly string[]): void {
+    this.end()
+    this.owner.committed(this, transactionIds)
+  }
+
+  /** The client's timeout ends the call before the gateway can answer, so the client must hear earlier what the call is waiting for. */
+  reportWaitsTo(problems: Pick<string[], 'push'>): void {
+    this.waits = { problems, check: this.owner.waitChecks.set(this), last: '' }
+  }
+
+  expire(): void {
+    const waits = this.waits!
+    const awaited = (this.parts ?? []).flatMap(({ subject = 'a conflicting transaction', endedAt }) =>
+      endedAt === undefined ? subject : [],
+    )
+    const problem = `${this.owner.node} was waiting for ${awaited.join(', ') || 'a block'}`
+    if (problem !== waits.last) waits.problems.push(problem)
+    waits.last = problem
+    waits.check = this.owner.waitChecks.set(this)
+  }
+
+  protected override onEnd(): void {
+    if (this.waits !== undefined) this.owner.waitChecks.cancel(this.waits.check)
+    this.waits = undefined
+    this.owner.ended(this)
+  }
+}
