@@ -265,3 +265,23 @@ describe('the call form', () => {
     expect(await cents('lost')).toBe(1)
   })
 })
+
+describe('a timeline', () => {
+  it('shows the steps on each node, names a node that does not answer, and says when the steps are forgotten', async () => {
+    await using own = await createNetwork({ organizations: ['Org1', 'Org2'], chaincodes: { shop: { chaincode: shop } } })
+    await using explorer = await serve(own)
+    const contract = own.gateway('Org1').contract(shop)
+    await contract.submit.bill({ no: 1 })
+    const { transactionId } = await (await contract.submitAsync.bill({ no: 2 })).getStatus()
+    await own.channel('main').synchronize()
+    const page = await openWindow(`${explorer.url}/channels/main/transactions/${transactionId}`)
+    await section(page, 'Timeline').getByText('call endorser peer0.org2').waitFor()
+    await section(page, 'Timeline').getByRole('cell', { name: 'orderer0.orderer', exact: true }).waitFor()
+    await checkWidths(page, 'timeline')
+    for (const node of [...own.peers, ...own.orderers]) await node.stop()
+    await own.peer('peer0.org1').start()
+    await page.reload()
+    await seeText(page, 'The transaction is too old')
+    await seeText(page, /No answer from .*peer0.org2/)
+  })
+})

@@ -18,9 +18,12 @@ if (isSupportedVersion(process.versions.node)) {
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory
   watchPipes()
   const { run } = await import('./program.ts')
+  const flushSpans = namesCollector(process.env) ? await (await import('./telemetry.ts')).exportSpans(terminal) : undefined
   const status = await run(process.argv.slice(2), terminal)
+  const hasLostSpans = (await flushSpans?.()) === false
+  if (hasLostSpans) terminal.log('warning: the OpenTelemetry collector did not take the last spans')
   // Output that nothing reads, such as that of inline chaincode, must not keep stopped nodes alive.
-  if (status !== 0 || process.stdout.writableLength + process.stderr.writableLength > 0)
+  if (status !== 0 || hasLostSpans || process.stdout.writableLength + process.stderr.writableLength > 0)
     exitSoon(status || Number(process.exitCode ?? 0))
   // This command answers although a node hangs.
   else if (command === 'status') exitSoon(Number(process.exitCode ?? 0), 0)
@@ -30,4 +33,9 @@ if (isSupportedVersion(process.versions.node)) {
     terminal.log(`this is Node ${process.versions.node}: install Node 22.22 or later, or 24.6 or later`)
     process.exitCode = 1
   } else process.exitCode = await reexecute(node, process.argv.slice(1))
+}
+
+function namesCollector(env: NodeJS.ProcessEnv): boolean {
+  const isDisabled = env.OTEL_SDK_DISABLED?.trim().toLowerCase() === 'true' || env.OTEL_TRACES_EXPORTER?.trim() === 'none'
+  return !isDisabled && Boolean(env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT?.trim() || env.OTEL_EXPORTER_OTLP_ENDPOINT?.trim())
 }

@@ -95,6 +95,17 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
     return { status, activity: peer && activity.of(peer, channel) }
   })
 
+  app.get<{ Params: { channel: string; id: string } }>(
+    '/channels/:channel/transactions/:id/timeline',
+    hidden,
+    async (request) => {
+      const caller = callerOf(request)
+      const { channel, id } = request.params
+      caller.inspect(channel, 'qscc/GetTransactionByID')
+      return { timeline: await caller.peer?.timeline(channel, id, { mspId: caller.identity?.mspId ?? '' }) }
+    },
+  )
+
   app.get<InChannel>('/channels/:channel/conflicts', hidden, async (request) =>
     callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').conflicts(),
   )

@@ -2,10 +2,11 @@ import { type Command, Option } from 'commander'
 import type { ExplainOptions } from '../actions/explain.ts'
 import type { ExploreOptions } from '../actions/explore.ts'
 import type { ReplayCommandOptions } from '../actions/replay.ts'
+import type { TraceOptions } from '../actions/trace.ts'
 import type { Output } from '../output.ts'
 import { CONFIG, collect, example, IDENTITY, NO_TLS, withClient } from './options.ts'
 
-/** `heddle explore FOLDER` and `heddle tx explain ID` */
+/** `heddle explore FOLDER` and `heddle tx` */
 export function exploreCommands(program: Command, output: Output): void {
   program
     .command('explore')
@@ -23,7 +24,7 @@ export function exploreCommands(program: Command, output: Output): void {
       (await import('../actions/explore.ts')).explore(folder, options, output),
     )
 
-  const tx = program.command('tx').description('explain or replay a transaction')
+  const tx = program.command('tx').description('explain, trace or replay a transaction')
   withClient(tx.command('explain'))
     .description('show a transaction and, if it is invalid, why it failed')
     .argument('<id>', 'transaction ID')
@@ -32,6 +33,13 @@ export function exploreCommands(program: Command, output: Output): void {
     .option('--json', 'print the decoded transaction as one JSON object')
     .addHelpText('after', example('heddle tx explain 5f3c...e1', 'heddle tx explain 5f3c...e1 --ledger data/nodes/peer0.org1'))
     .action(async (id: string, options: ExplainOptions) => (await import('../actions/explain.ts')).explain(id, options, output))
+
+  withClient(tx.command('trace'))
+    .description('show where a recent transaction spent its time, on each node')
+    .argument('<id>', 'transaction ID')
+    .option('--json', 'print the steps as one JSON object')
+    .addHelpText('after', example('heddle tx trace 5f3c...e1'))
+    .action(async (id: string, options: TraceOptions) => (await import('../actions/trace.ts')).trace(id, options, output))
 
   tx.command('replay')
     .option(...CONFIG)

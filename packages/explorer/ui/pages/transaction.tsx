@@ -6,6 +6,7 @@ import { FailureSection, Range } from '../components/failure.tsx'
 import { bytesText, Data, Identity, Key, Status, Time, To, Version } from '../components/fields.tsx'
 import { Empty, Facts, Loaded, Page, Rows, Section } from '../components/page.tsx'
 import { Diff, Note, Value, ValueChange } from '../components/value.tsx'
+import { TimelineSection } from '../components/waterfall.tsx'
 
 export function TransactionPage() {
   const paths = usePaths()
@@ -48,6 +49,9 @@ function Transaction({ view }: { readonly view: TransactionView }) {
       </Section>
       {view.configChanges && <ConfigChanges changes={view.configChanges} />}
       {view.type === 'ENDORSER_TRANSACTION' && <Call view={view} />}
+      {view.type === 'ENDORSER_TRANSACTION' && view.transactionId !== '' && (
+        <TimelineSection transactionId={view.transactionId} />
+      )}
       {view.omitted > 0 && <Note>{view.omitted.toLocaleString('en')} more list items are not shown.</Note>}
     </>
   )

@@ -1,0 +1,72 @@
+import type { Timeline, TimelineStep } from '@heddle/sdk/types'
+import { Table } from '@mantine/core'
+import { useApi, usePaths } from '../api.ts'
+import { Empty, Loaded, Section } from './page.tsx'
+import { Note } from './value.tsx'
+
+/** Shows where a transaction has spent its time. A ledger folder has no such record. */
+export function TimelineSection({ transactionId }: { readonly transactionId: string }) {
+  const query = useApi<{ timeline?: Timeline }>(`${usePaths().transaction(transactionId)}/timeline`, { isImmutable: true })
+  if (query.data !== undefined && query.data.timeline === undefined) return null
+  return (
+    <Section title="Timeline">
+      <Loaded query={query}>{({ timeline }) => <Waterfall timeline={timeline!} />}</Loaded>
+    </Section>
+  )
+}
+
+function Waterfall({ timeline: { steps, silent } }: { readonly timeline: Timeline }) {
+  const total = Math.max(...steps.map(({ start, duration }) => start + duration), 0.001)
+  return (
+    <>
+      {steps.length === 0 ? (
+        <Empty>The transaction is too old. No node remembers its steps.</Empty>
+      ) : (
+        <Table.ScrollContainer minWidth={640} type="native" tabIndex={0}>
+          <Table className="waterfall" verticalSpacing={2}>
+            <Table.Thead>
+              <Table.Tr>
+                <Table.Th>Node</Table.Th>
+                <Table.Th>Step</Table.Th>
+                <Table.Th ta="right">Took</Table.Th>
+                <Table.Th w="45%">From 0 to {msText(total)}</Table.Th>
+              </Table.Tr>
+            </Table.Thead>
+            <Table.Tbody>
+              {steps.map((step, index) => (
+                <Row key={index} step={step} total={total} />
+              ))}
+            </Table.Tbody>
+          </Table>
+        </Table.ScrollContainer>
+      )}
+      {silent.length > 0 && <Note>No answer from {silent.join(', ')}, so steps may be missing.</Note>}
+    </>
+  )
+}
+
+function Row({ step, total }: { readonly step: TimelineStep; readonly total: number }) {
+  const { node, name, subject, depth, start, duration, isRunning, error } = step
+  const outcome = isRunning ? 'was still running' : error
+  return (
+    <Table.Tr>
+      <Table.Td>{node}</Table.Td>
+      <Table.Td pl={depth === 0 ? undefined : 'xl'} fw={depth === 0 ? 600 : undefined}>
+        {name} {subject} {outcome && <span className="outcome">({outcome})</span>}
+      </Table.Td>
+      <Table.Td ta="right">{msText(duration)}</Table.Td>
+      <Table.Td>
+        <div
+          className={outcome ? 'bar troubled' : 'bar'}
+          role="img"
+          aria-label={`starts at ${msText(start)}`}
+          style={{ marginLeft: `${(100 * start) / total}%`, width: `${(100 * duration) / total}%` }}
+        />
+      </Table.Td>
+    </Table.Tr>
+  )
+}
+
+function msText(ms: number): string {
+  return `${ms.toLocaleString('en', { minimumFractionDigits: 1, maximumFractionDigits: 1 })} ms`
+}
