@@ -83,7 +83,10 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
   if (code === 'COMMAND_UNREACHABLE' && Number(data?.status) >= 500)
     return "retry; if it fails again, see `heddle status` and the node's log"
   const advice = BY_CODE[code] ?? (duty === 'tell-operator' ? (meaning ?? BY_DUTY[duty]) : BY_DUTY[duty])
-  return advice ?? approvalMissing(data?.details) ?? BY_REFUSAL.find(([text]) => text.test(message ?? ''))?.[1]
+  const hint = advice ?? approvalMissing(data?.details) ?? BY_REFUSAL.find(([text]) => text.test(message ?? ''))?.[1]
+  const hasWaited = code === 'COMMAND_OUTCOME_UNKNOWN' || (hint === undefined && data?.reason === 'ENDORSE_UNAVAILABLE')
+  if (!hasWaited || typeof data?.transactionId !== 'string') return hint
+  return `${hint === undefined ? '' : `${hint}; `}\`heddle tx trace ${data.transactionId}\` shows its steps on each node`
 }
 
 /**

@@ -63,15 +63,23 @@ it('continues in one process, with no argument or private value in a span and no
   await hasAllSteps(traceId)
   const spans = spansOf(traceId)
   const ids = spans.map((span) => span.spanContext().spanId)
-  expect(spans.filter(({ parentSpanContext }) => !ids.includes(parentSpanContext?.spanId)).map(({ name }) => name)).toEqual([
-    'checkout',
-  ])
+  expect(spans.filter(({ parentSpanContext }) => !ids.includes(parentSpanContext?.spanId ?? '')).map(({ name }) => name)).toEqual(
+    ['checkout'],
+  )
   expect(spans.find(({ name }) => name === 'client evaluate')!.attributes['error.type']).toBe('EVALUATE_REFUSED')
   expect(JSON.stringify(spans.map(({ attributes, events, status }) => [attributes, events, status]))).not.toMatch(
     /secret|rules|quote/,
   )
   const ledger = network.peer('peer0.org1').host.channels.get('main')!
   expect(Buffer.from((await ledger.block(ledger.height - 1))!.encode()).includes(traceId)).toBe(false)
+})
+
+it("records nothing of a trace that its caller has not sampled, under the SDK's default sampler", async () => {
+  const { body } = await post({ args: ['n'] }, `00-${'ef'.repeat(16)}-${'cd'.repeat(8)}-00`)
+  await network.channel('main').synchronize()
+  expect(
+    exporter.getFinishedSpans().filter(({ attributes }) => attributes['heddle.transaction.id'] === body.transactionId),
+  ).toEqual([])
 })
 
 it('continues through a relay and gRPC', async () => {

@@ -14,9 +14,12 @@ import { keepsFolders } from '../support/settings.ts'
 
 const [ORDERER, GATEWAY, PAUSED] = ['orderer0.orderer', 'peer0.org1', 'peer0.org2']
 
-const spans = []
+type Attribute = { key: string; value: { stringValue?: string } }
+type Exported = { resourceSpans: { scopeSpans: { spans: { attributes: Attribute[] }[] }[] }[] }
+
+const spans: Record<string, string | undefined>[] = []
 const collector = createServer(async (request, response) => {
-  for (const { scopeSpans } of (await json(request)).resourceSpans)
+  for (const { scopeSpans } of ((await json(request)) as Exported).resourceSpans)
     for (const { attributes, ...span } of scopeSpans.flatMap((each) => each.spans))
       spans.push({ ...span, ...Object.fromEntries(attributes.map(({ key, value }) => [key, value.stringValue])) })
   response.end('{}')
@@ -78,7 +81,7 @@ it("joins the spans of the command and of each peer in one trace, and gives the 
     for (const name of ['endorse', 'commit']) expect((await spanOf(id, name, peer)).traceId).toBe(traceId)
   await spanOf(id, 'order', ORDERER)
   expect(await heddle(['tx', 'trace', id])).toMatch(
-    /in block \d+\n[\s\S]*peer0.org2 +chaincode kv [\s\S]*orderer0.orderer +order /,
+    /VALID in block \d+\n[\s\S]*peer0.org2 +chaincode kv [\s\S]*orderer0.orderer +order /,
   )
 })
 
@@ -95,7 +98,7 @@ it('names a paused endorser', async () => {
   const { spanId } = await spanOf(id, 'gateway endorse', GATEWAY)
   const lastCall = await eventually('both calls are exported', async () => {
     const calls = spans.filter((span) => span.parentSpanId === spanId && span.name === 'call endorser')
-    return calls.length >= 2 && calls.at(-1)
+    return calls.length >= 2 && calls.at(-1)!
   })
   expect(lastCall['heddle.callee']).toBe(PAUSED)
 })

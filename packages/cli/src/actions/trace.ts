@@ -15,7 +15,7 @@ export async function trace(id: string, options: TraceOptions, output: Output): 
   if (!/^[0-9a-f]{64}$/.test(transactionId))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `a transaction ID has 64 hexadecimal digits, unlike '${id.slice(0, 100)}'`)
   const timeline = await withCommandErrors(() => askPeer(transactionId, options))
-  const { steps, blockNumber, silent } = timeline
+  const { steps, blockNumber, status, missing, silent } = timeline
   const unanswered = silent.length === 0 ? [] : [`no answer from ${silent.join(', ')}`]
   if (steps.length === 0) {
     const why =
@@ -25,8 +25,11 @@ export async function trace(id: string, options: TraceOptions, output: Output): 
     throw new CommandError('COMMAND_BAD_ARGUMENT', [`transaction ${transactionId} ${why}`, ...unanswered].join('; '))
   }
   if (options.json === true) return output.json(timeline)
-  const heading = `transaction ${transactionId}, ${blockNumber === undefined ? 'not committed' : `in block ${blockNumber}`}`
-  output.print(`${heading}\n${waterfall(steps)}${unanswered.map((line) => `${printable(line)}\n`).join('')}`)
+  const heading = `transaction ${transactionId}, ${blockNumber === undefined ? 'not committed' : `${status} in block ${blockNumber}`}`
+  const gaps = missing.length === 0 ? [] : [`not shown: ${missing.join(', ')} (forgotten, or hidden from you or from this peer)`]
+  output.print(
+    `${printable(heading)}\n${waterfall(steps)}${[...gaps, ...unanswered].map((line) => `${printable(line)}\n`).join('')}`,
+  )
 }
 
 async function askPeer(id: string, options: ClientOptions): Promise<Timeline> {

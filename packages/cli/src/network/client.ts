@@ -245,7 +245,12 @@ export async function withCommandErrors<T>(work: () => Promise<T>): Promise<T> {
     throw new CommandError(
       isUnreachable ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED',
       `${failure.message}${reason === undefined ? '' : ` (${reason})`}${detailLines}`,
-      { status: failure.code, details, ...(reason && { reason }) },
+      {
+        status: failure.code,
+        details,
+        ...(reason && { reason }),
+        ...(reason === 'ENDORSE_UNAVAILABLE' && { transactionId: error.data.transactionId }),
+      },
       { cause: error },
     )
   }

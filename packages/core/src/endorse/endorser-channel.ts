@@ -6,7 +6,7 @@ import type { Block } from '@heddle/api/ledger'
 import type { Height, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { SnapshotInfo } from '../extension-points/ledger-base.ts'
-import type { StepRecorder } from '../extension-points/step-recorder.ts'
+import type { Step, StepRecorder } from '../extension-points/step-recorder.ts'
 import type { TrustedMember } from '../private-data/collections.ts'
 
 /** The subset of ChannelConfig that endorsement needs. Each configuration is a distinct object, which caches use as a key. */
@@ -71,7 +71,7 @@ export interface EndorserChannel {
    *
    * @param height that of the caller, or 0
    */
-  distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void>
+  distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number, step?: Step): Promise<void>
   /** Returns a serialized identity's member if the peer trusts it with private data. Without this function, it trusts the config. */
   readonly trustedMember?: ((identity: Uint8Array) => TrustedMember | undefined) | undefined
   /**

@@ -4,7 +4,7 @@ import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import type { FormatProvider } from '../channel/policy/transaction-signatures.ts'
-import { NO_STEP, type Step } from '../extension-points/step-recorder.ts'
+import { NO_STEP, REFUSED, type Step } from '../extension-points/step-recorder.ts'
 import { inject, injectable } from '../injection.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
 import { checkAccess } from './access-control.ts'
@@ -87,12 +87,14 @@ export class Endorser {
       if (options.evaluate !== true) checkEndorsable(parsed)
       channel = checks.channelOf(parsed)
       const creator = await checks.authenticate(parsed, channel)
+      const system = runner.systemChaincode(parsed.chaincode)
       const request = { transactionId: parsed.txId, traceparent: options.traceparent, clientMspId: creator.mspId }
-      step = channel?.steps?.begin(options.evaluate === true ? 'evaluate' : 'endorse', request) ?? NO_STEP
+      // A read of the blocks or the configuration is no transaction.
+      if (system?.simulates !== false)
+        step = channel?.steps?.begin(options.evaluate === true ? 'evaluate' : 'endorse', request) ?? NO_STEP
       share = capacity.admit(creator, channel?.name)
       const { memory } = share
       memory.hold(parsed.proposalBytes.length + parsed.elements * PROPOSAL_ELEMENT_BYTES)
-      const system = runner.systemChaincode(parsed.chaincode)
       if (await channel?.hasTransaction(parsed.txId)) throw duplicate(parsed)
       if (system === undefined) {
         if (channel !== undefined) checkAccess('peer/Propose', channel.config, creator)
@@ -108,6 +110,7 @@ export class Endorser {
       share.turn?.release()
       memory.hold(answer.payload.length + answer.response!.payload.length)
       const name = channel?.name ?? ''
+      if (answer.response!.status >= 400) step.end(REFUSED)
       if (answer.payload.length === 0 || answer.response!.status >= 400) {
         this.metrics.responded(name, parsed.chaincode, answer.response!.status >= 400 ? 'refused' : 'evaluated', started)
         return answer

@@ -8,7 +8,7 @@ import { MIN_COSTLY_BYTES } from '@heddle/api/internal/model/transaction-cost'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Clock } from '@heddle/api/utilities'
 import { InFlightSet } from '@heddle/api/utilities'
-import { during, type Step } from '../extension-points/step-recorder.ts'
+import type { Step } from '../extension-points/step-recorder.ts'
 import { checkAccess } from './access-control.ts'
 import type { Share } from './endorser-capacity.ts'
 import { endorserStopped } from './endorser-capacity.ts'
@@ -129,10 +129,7 @@ export class ProposalRunner {
       // Distribution waits for other peers, and an open view makes the store keep old values.
       simulator.release()
       turn?.release()
-      await during(
-        step.child('distribute private data'),
-        channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height),
-      )
+      await channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height, step)
       return answer
     } finally {
       simulator?.release()

@@ -6,7 +6,7 @@ import type { SimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import type { EmittedEvent } from '@heddle/api/internal/model/called-events'
 import { CALLER_DECORATION } from '@heddle/api/internal/model/namespace'
 import type { Awaitable } from '@heddle/api/utilities'
-import type { Step } from '../extension-points/step-recorder.ts'
+import { REFUSED, type Step } from '../extension-points/step-recorder.ts'
 import { checkAccess, checkPeerAccess, isPeerResource } from './access-control.ts'
 import { CallFrame } from './calls/call-frame.ts'
 import type { PartyRecords } from './calls/party-records.ts'
@@ -166,6 +166,7 @@ export class TransactionContext {
         if (frame.hasUncheckedRead && (frame.isIsolated ? frame.hasWrites : simulator.hasWrites)) this.refuse(uncheckedRead(name))
       }
       checked = response
+      if (response.status >= 400) step?.end(REFUSED)
     } catch (error) {
       // Only a test network throws this, so a calling chaincode must not be able to handle it.
       if (error instanceof ChaincodeError && error.code === 'CHAINCODE_NOT_DETERMINISTIC') this.failure ??= error

@@ -1,6 +1,7 @@
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
 import type { ParsedProposal } from '../endorse/proposal.ts'
+import type { Step } from './step-recorder.ts'
 
 /** A key of the public state or of a collection. */
 export interface KeyView {
@@ -22,8 +23,8 @@ export interface HotKey extends KeyView {
  * may let any proposal proceed. It must end every wait within the client's timeout.
  */
 export interface ConflictAvoidance {
-  /** Called before a proposal is endorsed. Returns undefined if the proposal is never delayed. */
-  hold(call: ProposalCall, proposal: ParsedProposal, signal: AbortSignal | undefined): HeldProposal | undefined
+  /** Called before a proposal is endorsed. Returns undefined if the proposal is never delayed. Each wait is a part of `step`. */
+  hold(call: ProposalCall, proposal: ParsedProposal, signal: AbortSignal | undefined, step: Step): HeldProposal | undefined
   /** Called before a transaction goes to an orderer. It may return a function, which is called if the submission fails. */
   submitted(transactionId: string, payload: Uint8Array): (() => void) | undefined
   /** Whether it knows that a transaction is submitted and not committed yet. */

@@ -31,6 +31,9 @@ export interface StepRequest {
   readonly clientMspId?: string | undefined
 }
 
+/** Ends a step in which a chaincode has responded with an error. */
+export const REFUSED = Symbol('REFUSED')
+
 /** Work in progress. */
 export interface Step {
   /** The trace context for the requests that the step makes. It must never enter anything that is signed or stored. */
@@ -43,8 +46,8 @@ export interface Step {
 
 /** The step `commit`, which all transactions of a block share. */
 export interface BlockStep extends Step {
-  /** Ends the step. */
-  committed(transactionIds: readonly string[]): void
+  /** Ends the step, with the ID and the validation code of each transaction. */
+  committed(transactionIds: readonly string[], codes: Uint8Array): void
 }
 
 /** One step in a {@link Timeline}. */
@@ -69,8 +72,12 @@ export interface Timeline {
   readonly transactionId: string
   /** Undefined if the peer has not committed the transaction. */
   readonly blockNumber?: number | undefined
+  /** The name of its validation code, if the peer has committed it. */
+  readonly status?: string | undefined
   /** Empty if the transaction is unknown or too old. */
   readonly steps: readonly TimelineStep[]
+  /** The steps that a committed transaction has had, but that no node has shown: they are forgotten, or for other organizations to see. */
+  readonly missing: readonly StepName[]
   /** The nodes that did not answer. Those of Fabric and of 0.5 never do. */
   readonly silent: readonly string[]
 }
@@ -93,7 +100,7 @@ export const NO_STEP: BlockStep = { traceparent: undefined, child: () => NO_STEP
 export const NO_STEP_RECORDER: StepRecorder = {
   begin: () => NO_STEP,
   beginCommit: () => NO_STEP,
-  timeline: async (transactionId) => ({ transactionId, steps: [], silent: [] }),
+  timeline: async (transactionId) => ({ transactionId, steps: [], missing: [], silent: [] }),
 }
 
 /** Ends a step when its work does, and returns the work. */

@@ -1,6 +1,6 @@
 import type { Deadline, Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import type { ParsedProposal } from '../endorse/proposal.ts'
-import { during, type Step } from '../extension-points/step-recorder.ts'
+import { REFUSED, type Step } from '../extension-points/step-recorder.ts'
 import type { EndorserEndpoint } from '../node/directory.ts'
 import { NodeError } from '../node/errors.ts'
 import type { Candidate } from './endorsement-plan.ts'
@@ -172,12 +172,14 @@ class EndorserCall {
     const finish = (outcome: Endorsed | Failed): void => {
       this.outcome = outcome
       this.isFinished = true
+      const error = 'error' in outcome ? outcome.error : undefined
+      step.end(error instanceof ChaincodeResponseError ? REFUSED : error)
       this.overdue?.deadlines.cancel(this.overdue.deadline)
       resolve()
     }
     this.candidate = candidate
     this.answered = promise
-    this.finished = during(step, candidate.endpoint.endorse(proposal, false, height, onUnresponsive, step.traceparent)).then(
+    this.finished = candidate.endpoint.endorse(proposal, false, height, onUnresponsive, step.traceparent).then(
       (response) =>
         finish(
           response.endorsement !== undefined && isSuccess(response.response)

@@ -10,7 +10,7 @@ import { EndorseError, EvaluateError } from '@heddle/client/internal/gateway/err
 import { checkSubmittable } from '@heddle/client/internal/gateway/prepared-transaction'
 import { type ParsedProposal, parseProposalParts } from '../endorse/proposal.ts'
 import type { HeldProposal } from '../extension-points/conflict-avoidance.ts'
-import { during, type Step } from '../extension-points/step-recorder.ts'
+import type { Step } from '../extension-points/step-recorder.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../node/directory.ts'
 import { farBehindAmong } from '../node/far-behind.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
@@ -99,7 +99,7 @@ export class EndorsementCoordinator {
         { transactionId: call.transactionId, details: [] },
         { cause: notYetMember },
       )
-    const hold = peer.conflicts.hold(call, proposal, signal)
+    const hold = peer.conflicts.hold(call, proposal, signal, step)
     try {
       const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold, step))
       checkSubmittable(call, transaction, peer)
@@ -156,10 +156,7 @@ export class EndorsementCoordinator {
         continue
       }
       const { candidate, response } = collected.first
-      if (
-        hold !== undefined &&
-        (await during(step.child('hold'), hold.isOutdatedAfterWait(candidate.endpoint, response.payload, committed)))
-      ) {
+      if (hold !== undefined && (await hold.isOutdatedAfterWait(candidate.endpoint, response.payload, committed))) {
         // The endorsers are not to blame for the time so far, and may lack the block that ended the wait.
         round = 0
         disagreeingSince = undefined

@@ -15,7 +15,7 @@ export function TimelineSection({ transactionId }: { readonly transactionId: str
   )
 }
 
-function Waterfall({ timeline: { steps, silent } }: { readonly timeline: Timeline }) {
+function Waterfall({ timeline: { steps, missing, silent } }: { readonly timeline: Timeline }) {
   const total = Math.max(...steps.map(({ start, duration }) => start + duration), 0.001)
   return (
     <>
@@ -39,6 +39,9 @@ function Waterfall({ timeline: { steps, silent } }: { readonly timeline: Timelin
             </Table.Tbody>
           </Table>
         </Table.ScrollContainer>
+      )}
+      {steps.length > 0 && missing.length > 0 && (
+        <Note>Not shown: {missing.join(', ')}. Those steps are forgotten, or hidden from you or from this peer. </Note>
       )}
       {silent.length > 0 && <Note>No answer from {silent.join(', ')}, so steps may be missing.</Note>}
     </>

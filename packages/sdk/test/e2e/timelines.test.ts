@@ -1,5 +1,6 @@
 import { silentLogger } from '@heddle/api/utilities'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
+import type { Timeline } from '@heddle/sdk/types'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 
 let hang: PromiseWithResolvers<void> | undefined
@@ -9,6 +10,9 @@ const notes = defineChaincode({
     await stub.invokeChaincode('clerk', ['stamp'])
     await stub.putState(key, 'text')
   },
+  count: async (stub) => stub.putState('n', `${await stub.getState('n')}1`),
+  hide: (stub) => stub.putPrivateData('shared', 'key', stub.getTransient().get('value')!),
+  refuse: () => Promise.reject(new Error('no')),
 })
 const clerk = defineChaincode({ stamp: () => 'stamped' })
 const lines: Record<string, unknown>[] = []
@@ -22,7 +26,11 @@ const loggerWith = (bound: object) => ({
 let network: Network
 beforeAll(async () => {
   const chaincodes = {
-    notes: { chaincode: notes, endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')" },
+    notes: {
+      chaincode: notes,
+      endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')",
+      collections: [{ name: 'shared', policy: "OR('Org1MSP.member', 'Org2MSP.member')" }],
+    },
     clerk: { chaincode: clerk },
   }
   network = await createNetwork({ organizations: ['Org1', 'Org2', 'Org3'], chaincodes, logger: loggerWith({}) })
@@ -31,15 +39,18 @@ afterAll(() => network.stop())
 
 async function write(): Promise<string> {
   const submitted = await network.gateway('Org1').contract('notes').submitAsync('write', 'key')
+  const { transactionId } = await submitted.getStatus()
   await network.channel('main').synchronize()
-  return (await submitted.getStatus()).transactionId
+  return transactionId
 }
 
 /** Asks through `qscc`, as `heddle tx trace` does. */
 async function stepsAt(peer: string, organization: string, id: string): Promise<string[]> {
   const options = { endorsingOrganizations: [network.peer(peer).mspId] }
   const answer = await network.gateway(organization).contract('qscc').evaluate('TraceTransaction', 'main', id, options)
-  return JSON.parse(answer.toString()).steps.map(({ node, name, subject = '' }) => `${node} ${name} ${subject}`.trim())
+  return (JSON.parse(answer.toString()) as Timeline).steps.map(({ node, name, subject = '' }) =>
+    `${node} ${name} ${subject}`.trim(),
+  )
 }
 
 it('shows the organization of the client every step of its transaction', async () => {
@@ -75,6 +86,32 @@ it("puts another node's step within the call that has caused it", async () => {
   const endorse = steps.find(({ node, name }) => node === 'peer0.org2' && name === 'endorse')!
   expect(steps.indexOf(endorse)).toBeLessThan(steps.findIndex(({ name }) => name === 'gateway submit'))
   expect(endorse.start).toBeGreaterThanOrEqual(call.start)
+})
+
+const timelineOf = (id: string) => network.peer('peer0.org1').host.timeline('main', id)
+
+it('gives the status of an invalid transaction, and shows a hold only if there was one', async () => {
+  const contract = network.gateway('Org1').contract('notes')
+  const loser = await contract.newProposal('count', { avoidConflicts: false }).endorse()
+  await contract.submit('count')
+  await (await loser.submit()).getStatus()
+  expect(await timelineOf(loser.getTransactionId())).toMatchObject({ status: 'MVCC_READ_CONFLICT', missing: [] })
+  const rivals = await Promise.all([1, 2, 3, 4, 5, 6].map(async () => (await contract.submitAsync('count')).getStatus()))
+  const timelines = await Promise.all(rivals.map(({ transactionId }) => timelineOf(transactionId)))
+  expect(new Set(timelines.map(({ steps }) => steps.some(({ name }) => name === 'hold')))).toEqual(new Set([true, false]))
+})
+
+it('marks the chaincode that has refused, and names the peer that is offered private data', async () => {
+  const contract = network.gateway('Org1').contract('notes')
+  const { data } = await contract.submit('refuse').catch((error) => error)
+  const refused = (await timelineOf(data.transactionId)).steps.filter(({ error }) => error === 'REFUSED')
+  expect(new Set(refused.map(({ name }) => name))).toEqual(new Set(['call endorser', 'endorse', 'chaincode']))
+  const { transactionId } = await (await contract.submitAsync('hide', { transient: { value: 'a secret' } })).getStatus()
+  expect(await stepsAt('peer0.org1', 'Org1', transactionId)).toContain('peer0.org1 distribute private data peer0.org2')
+})
+
+it('says which steps it does not show', async () => {
+  expect(await network.peer('peer0.org3').host.timeline('main', await write())).toMatchObject({ missing: ['endorse'] })
 })
 
 it('logs a transaction on every node at the level debug', async () => {

@@ -273,7 +273,7 @@ export class Committer {
           this.commitMutex.run(() => ledger.commit(validated)),
         )
         this.publish(stored, validated, started)
-        step.committed(validated.txIds)
+        step.committed(validated.txIds, validated.flags)
         if (!this.running) break
       }
     } catch (error) {

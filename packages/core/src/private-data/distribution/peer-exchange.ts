@@ -7,6 +7,7 @@ import type { Block } from '@heddle/api/ledger'
 import { decoded, SerializedIdentity, sha256 } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import type { PeerLedger } from '../../commit/peer-ledger.ts'
+import type { Step } from '../../extension-points/step-recorder.ts'
 import type { ValidatedBlock } from '../../validate/validated-block.ts'
 import type { Collection } from '../collections.ts'
 import type { PrivateDataExchange, WantedWriteSet } from '../exchange.ts'
@@ -98,6 +99,7 @@ export class PeerExchange implements PrivateDataExchange {
     sets: readonly PrivateWriteSet[],
     creator: string,
     twoCopies: TwoCopies | undefined,
+    step?: Step,
   ): Promise<void> {
     await Promise.all(
       sets.map(async ({ namespace, collection, rwset }) => {
@@ -106,7 +108,7 @@ export class PeerExchange implements PrivateDataExchange {
         const minimum = (definition && twoCopies?.needed(definition, rwset, sets)) ?? 0
         // The local sync overlaps with those of the other peers.
         const durable = this.keep(id, rwset, definition, this.mspId)
-        await Promise.all([durable, definition && this.pusher.push(id, definition, minimum)])
+        await Promise.all([durable, definition && this.pusher.push(id, definition, minimum, step)])
       }),
     )
     await this.sweeper.releaseCommitted([txId])

@@ -9,6 +9,7 @@ import { pastCollections, touchesDefinitions } from '../../commit/collection-his
 import type { Committer } from '../../commit/pipeline/committer.ts'
 import { MAX_STREAMED_BYTES, MIN_COUNTED_BLOCK_BYTES, RESERVED_BLOCK_BYTES } from '../../deliver/limits.ts'
 import type { InteropRules } from '../../extension-points/interop-rules.ts'
+import type { Step } from '../../extension-points/step-recorder.ts'
 import type { ValidatedBlock } from '../../validate/validated-block.ts'
 import { findCollection, isCollectionMember, readCollection } from '../collections.ts'
 import { PrivateDataError } from './errors.ts'
@@ -84,7 +85,13 @@ export class PrivateDataService {
    *
    * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_PEER_BEHIND, PRIVATE_DATA_PEER_BUSY, PRIVATE_DATA_NOT_DISTRIBUTED
    */
-  async distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void> {
+  async distribute(
+    txId: string,
+    sets: readonly PrivateWriteSet[],
+    creatorMspId: string,
+    height: number,
+    step?: Step,
+  ): Promise<void> {
     const { committer } = this
     if (committer.committed < height && sets.some(({ collection }) => implicitCollectionOwner(collection) === undefined)) {
       await this.server.catchUp(height)
@@ -93,7 +100,7 @@ export class PrivateDataService {
         throw new PrivateDataError('PRIVATE_DATA_PEER_BEHIND', message, { transactionId: txId })
       }
     }
-    await this.exchange.distribute(txId, sets, creatorMspId, this.twoCopies)
+    await this.exchange.distribute(txId, sets, creatorMspId, this.twoCopies, step)
   }
 
   /** Only the owner's peers have the values of an implicit collection, so only they decide who may read them. */

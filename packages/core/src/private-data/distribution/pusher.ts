@@ -1,5 +1,6 @@
 import { HeddleError } from '@heddle/api'
 import { messageOf } from '@heddle/api/utilities'
+import { type Step } from '../../extension-points/step-recorder.ts'
 import type { Collection } from '../collections.ts'
 import { PrivateDataError } from './errors.ts'
 import { MAX_BATCH_SETS, MAX_QUEUED_OFFERS } from './limits.ts'
@@ -44,7 +45,12 @@ export class Pusher {
    * @param minimum raises both counts, for the rule of two copies
    * @throws PrivateDataError PRIVATE_DATA_NOT_DISTRIBUTED, or PRIVATE_DATA_PEER_BUSY if a member that failed was overloaded
    */
-  push(reference: WriteSetId & { readonly creator: string }, collection: Collection, minimum: number): Promise<void> {
+  push(
+    reference: WriteSetId & { readonly creator: string },
+    collection: Collection,
+    minimum: number,
+    step?: Step,
+  ): Promise<void> {
     const required = Math.max(collection.requiredPeerCount, minimum)
     const maxPeerCount = Math.max(collection.maxPeerCount, minimum)
     const candidates = maxPeerCount === 0 ? [] : this.peers.of(collection.members)
@@ -58,7 +64,13 @@ export class Pusher {
       }
       const offerNext = (): void => {
         const node = candidates[next++]
-        if (node !== undefined) this.enqueue(node, { reference, done: (failure) => answered(node, failure) })
+        if (node === undefined) return
+        const part = step?.child('distribute private data', node)
+        const done = (failure: Failure | undefined): void => {
+          part?.end(failure)
+          answered(node, failure)
+        }
+        this.enqueue(node, { reference, done })
       }
       const answered = (node: string, failure: Failure | undefined): void => {
         if (failure === undefined) {

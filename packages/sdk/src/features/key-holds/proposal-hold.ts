@@ -9,6 +9,7 @@ import { EndorseError } from '@heddle/client/internal/gateway/errors'
 import { DEFAULT_TIMEOUTS } from '@heddle/client/internal/gateway/options'
 import type { ParsedProposal } from '@heddle/core/internal/endorse/proposal'
 import type { HeldProposal } from '@heddle/core/internal/extension-points/conflict-avoidance'
+import { during, type Step } from '@heddle/core/internal/extension-points/step-recorder'
 import { cachedDefinition } from '@heddle/core/internal/lifecycle/definitions'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { BlockState } from '@heddle/core/internal/validate/block-state'
@@ -34,6 +35,7 @@ export class ProposalHold implements HeldProposal {
     private readonly call: ProposalCall,
     private readonly proposal: ParsedProposal,
     private readonly signal: AbortSignal | undefined,
+    private readonly step: Step,
   ) {
     this.startedAt = holds.clock.monotonic()
   }
@@ -57,7 +59,7 @@ export class ProposalHold implements HeldProposal {
     const { claim } = this
     if (claim === undefined) return false
     const waiting = table.acquire(claim, footprint, proposal.bytes.length + 2 * payload.length)
-    if (waiting !== undefined) await this.wait(claim, waiting)
+    if (waiting !== undefined) await during(this.step.child('hold'), this.wait(claim, waiting))
     if (this.isCanceled) throw new EndorseError('ENDORSE_TIMEOUT', 'the call was canceled', { transactionId: proposal.txId })
     this.checkRunning()
     if (claim.state !== 'endorsing' && (waiting === undefined || clock.monotonic() >= this.deadline)) return false

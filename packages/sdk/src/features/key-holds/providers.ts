@@ -26,8 +26,8 @@ export const KEY_HOLDS: readonly Provider[] = [
       const { table } = holds
       committer.onCommit((_block, validated) => holds.committed(validated))
       return {
-        hold: (call, proposal, signal) =>
-          call.avoidConflicts === false ? undefined : new ProposalHold(holds, peer()!, call, proposal, signal),
+        hold: (call, proposal, signal, step) =>
+          call.avoidConflicts === false ? undefined : new ProposalHold(holds, peer()!, call, proposal, signal, step),
         submitted(transactionId, payload) {
           const claim = table.submitted(transactionId, payload)
           return claim && (() => table.end([claim], 'abandoned'))

@@ -1,6 +1,6 @@
 import { endSpan, errorTypeOf, traceparentOf } from '@heddle/client/internal/gateway/spans'
 import type { Step, StepName } from '@heddle/core/internal/extension-points/step-recorder'
-import { NO_STEP } from '@heddle/core/internal/extension-points/step-recorder'
+import { NO_STEP, REFUSED } from '@heddle/core/internal/extension-points/step-recorder'
 import type { Span } from '@opentelemetry/api'
 import { MAX_PARTS } from './limits.ts'
 
@@ -24,6 +24,8 @@ export class MeasuredStep implements Step {
   constructor(
     protected readonly owner: StepOwner,
     readonly name: StepName,
+    /** A transaction ID, or the number of a block. */
+    readonly of: string | number,
     readonly subject?: string,
   ) {
     this.startedAt = owner.now()
@@ -36,7 +38,7 @@ export class MeasuredStep implements Step {
 
   child(name: StepName, subject?: string): Step {
     if (this.parts?.length === MAX_PARTS) return NO_STEP
-    const part = new MeasuredStep(this.owner, name, subject)
+    const part = new MeasuredStep(this.owner, name, this.of, subject)
     part.traceparent = this.traceparent
     if (this.span !== undefined) part.recordIn(this.owner.startPartSpan(part, this.span))
     if (this.parts === undefined) this.parts = [part]
@@ -53,7 +55,7 @@ export class MeasuredStep implements Step {
   end(error?: unknown): void {
     if (this.endedAt !== undefined) return
     this.endedAt = this.owner.now()
-    if (error !== undefined) this.error = errorTypeOf(error)
+    if (error !== undefined) this.error = error === REFUSED ? 'REFUSED' : errorTypeOf(error)
     if (this.span !== undefined) endSpan(this.span, this.error, this.endedAt)
     this.span = undefined
     this.onEnd()

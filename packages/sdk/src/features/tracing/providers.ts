@@ -38,8 +38,7 @@ export const TRACING: readonly Provider[] = [
         transport,
         clock: realClock(clock),
         nodes: () => [...directory.peers(channel), ...directory.orderers(channel)],
-        blockOf: async (id) =>
-          self.role === 'peer' && /^[0-9a-f]{64}$/.test(id) ? (await blocks.transaction(id))?.blockNumber : undefined,
+        locate: async (id) => (self.role === 'peer' && /^[0-9a-f]{64}$/.test(id) ? blocks.transaction(id) : undefined),
       }),
   ),
   useFactory(StepRecorderToken, { steps, timelines }, ({ steps, timelines }) => ({

@@ -61,14 +61,18 @@ it('warns of slow transactions by their IDs, and counts those beyond its limit',
     const part = step.child('validate')
     await clock.advance(SLOW_STEP_MS)
     part.end()
-    step.committed(Array.from({ length: count }, (_, i) => idOf(i)))
+    step.committed(
+      Array.from({ length: count }, (_, i) => idOf(i)),
+      new Uint8Array(count).fill(11),
+    )
   }
-  steps.beginCommit(6).committed([idOf(100)])
+  steps.beginCommit(6).committed([idOf(100)], Uint8Array.of(0))
   await commit(MAX_WARNINGS_PER_MINUTE + 5)
   expect(logger.warn).toHaveBeenCalledTimes(MAX_WARNINGS_PER_MINUTE)
   expect(logger.warn.mock.calls[0]![0]).toMatchObject({
     txId: idOf(0),
     block: 7,
+    code: 'MVCC_READ_CONFLICT',
     parts: [{ step: 'validate', ms: SLOW_STEP_MS }],
   })
   await clock.advance(60_000)

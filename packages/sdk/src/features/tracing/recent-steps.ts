@@ -1,4 +1,5 @@
 import { type Deadline, Deadlines, type Expiring } from '@heddle/api/internal/concurrency/deadlines'
+import { TxValidationCode, validationCodeName } from '@heddle/api/internal/model/validation-code'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import type { BlockStep, Step, StepName, StepRequest } from '@heddle/core/internal/extension-points/step-recorder'
 import { NO_STEP } from '@heddle/core/internal/extension-points/step-recorder'
@@ -79,19 +80,20 @@ export class RecentSteps implements StepOwner {
   }
 
   startPartSpan(part: MeasuredStep, parent: Span): Span {
-    return this.spans.startPart(part, parent)
+    return this.spans.startPart(part, parent, part.of as string)
   }
 
   ended(step: RootStep): void {
     if (step.duration >= NOTABLE_STEP_MS) this.notable.add(step)
-    if (typeof step.of === 'string') this.log.finished(step, step.of)
+    if (typeof step.of === 'string') this.log.finished(step, step.of, step.error)
   }
 
-  committed(step: RootStep, transactionIds: readonly string[]): void {
-    for (const transactionId of transactionIds) {
+  committed(step: RootStep, transactionIds: readonly string[], codes: Uint8Array): void {
+    for (const [txNumber, transactionId] of transactionIds.entries()) {
       if (transactionId.length !== ID_LENGTH) continue
-      this.log.finished(step, transactionId, step.of as number)
-      this.spans.recordCommit(step, step.of as number, transactionId)
+      const invalid = codes[txNumber] === TxValidationCode.VALID ? undefined : validationCodeName(codes[txNumber]!)
+      this.log.finished(step, transactionId, invalid)
+      this.spans.recordCommit(step, transactionId, invalid)
     }
   }
 }
@@ -100,19 +102,18 @@ export class RecentSteps implements StepOwner {
 export class RootStep extends MeasuredStep implements BlockStep, Expiring {
   private waits: { readonly problems: Pick<string[], 'push'>; check: Deadline; last: string } | undefined
 
-  /** @param of a transaction ID, or the number of a block */
   constructor(
     protected override readonly owner: RecentSteps,
     name: StepName,
-    readonly of: string | number,
+    of: string | number,
     readonly clientMspId?: string,
   ) {
-    super(owner, name)
+    super(owner, name, of)
   }
 
-  committed(transactionIds: readonly string[]): void {
+  committed(transactionIds: readonly string[], codes: Uint8Array): void {
     this.end()
-    this.owner.committed(this, transactionIds)
+    this.owner.committed(this, transactionIds, codes)
   }
 
   /** The client's timeout ends the call before the gateway can answer, so the client must hear earlier what the call is waiting for. */
@@ -125,7 +126,9 @@ export class RootStep extends MeasuredStep implements BlockStep, Expiring {
     const awaited = (this.parts ?? []).flatMap(({ subject = 'a conflicting transaction', endedAt }) =>
       endedAt === undefined ? subject : [],
     )
-    const problem = `${this.owner.node} was waiting for ${awaited.join(', ') || 'a block'}`
+    const { node } = this.owner
+    const names = awaited.map((each) => (each === node ? 'its own endorser' : each))
+    const problem = `${node} was waiting for ${names.join(', ') || 'a block'}`
     if (problem !== waits.last) waits.problems.push(problem)
     waits.last = problem
     waits.check = this.owner.waitChecks.set(this)

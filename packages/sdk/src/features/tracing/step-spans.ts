@@ -29,25 +29,26 @@ export class StepSpans {
     if (!this.isSampled(transactionId)) return undefined
     const parent = continuing(ROOT_CONTEXT, traceparent ?? known.get(transactionId) ?? older.get(transactionId))
     const span = this.startSpan(step, SpanKind.SERVER, parent, transactionId)
-    if (span.isRecording() && LEADS_TO_COMMIT.has(step.name)) remember(transactionId, traceparentOf(span)!)
+    // Also if the SDK has dropped the span, because the later ones must then be dropped too.
+    const context = LEADS_TO_COMMIT.has(step.name) ? traceparentOf(span) : undefined
+    if (context !== undefined) remember(transactionId, context)
     return span
   }
 
-  startPart(part: MeasuredStep, parent: Span): Span {
+  startPart(part: MeasuredStep, parent: Span, transactionId: string): Span {
     const kind = part.name.startsWith('call ') ? SpanKind.CLIENT : SpanKind.INTERNAL
-    return this.startSpan(part, kind, trace.setSpan(ROOT_CONTEXT, parent))
+    return this.startSpan(part, kind, trace.setSpan(ROOT_CONTEXT, parent), transactionId)
   }
 
-  /** Records the finished commit of a block for one of its transactions. */
-  recordCommit(commit: MeasuredStep, blockNumber: number, transactionId: string): void {
+  /** Records the finished commit of a block for one of its transactions. `invalid` is the validation code, unless that is VALID. */
+  recordCommit(commit: MeasuredStep, transactionId: string, invalid: string | undefined): void {
     const span = this.start(commit, transactionId, undefined)
     if (span?.isRecording() !== true) return
-    for (const part of commit.parts ?? [])
-      endSpan(this.startPart(part, span).setAttribute(TRANSACTION_ID_ATTRIBUTE, transactionId), part.error, part.endedAt)
-    endSpan(span.setAttribute('heddle.block.number', blockNumber), commit.error, commit.endedAt)
+    for (const part of commit.parts ?? []) endSpan(this.startPart(part, span, transactionId), part.error, part.endedAt)
+    endSpan(span.setAttribute('heddle.block.number', commit.of), invalid, commit.endedAt)
   }
 
-  private startSpan({ name, subject, startedAt }: MeasuredStep, kind: SpanKind, parent: Context, transactionId?: string): Span {
+  private startSpan({ name, subject, startedAt }: MeasuredStep, kind: SpanKind, parent: Context, transactionId: string): Span {
     const attributes: Attributes = {
       'heddle.node': this.node,
       'heddle.channel': this.channel,

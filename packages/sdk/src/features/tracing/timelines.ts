@@ -1,6 +1,7 @@
 // A peer asks the other nodes of a channel for their steps of a transaction, and puts them on its own clock.
 
 import { HeddleError } from '@heddle/api'
+import { validationCodeName } from '@heddle/api/internal/model/validation-code'
 import { bool, embed, type Infer, message, repeated, string, uint32, uint64 } from '@heddle/api/model'
 import type { Transport } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
@@ -35,6 +36,8 @@ const Answer = message('heddle.StepsAnswer', { steps: repeated(embed(1, Reported
 /** The steps that every member may see. How long a chaincode ran can depend on private data. */
 const SHARED: ReadonlySet<string> = new Set<StepName>(['order', 'commit', 'validate', 'fetch private data', 'store'])
 
+const IN_EVERY_COMMITTED: readonly StepName[] = ['endorse', 'order', 'commit']
+
 const micros = (ms: number): number => Math.max(0, Math.round(ms * 1000))
 
 function isVisible({ name, clientMspId }: ReportedStep, nodeMspId: string, callerMspId: string): boolean {
@@ -49,8 +52,8 @@ export interface TimelinesDeps {
   readonly transport: Transport
   /** Returns the peers and orderers of the channel. */
   nodes(): readonly DirectoryNode[]
-  /** Returns the number of a transaction's block, if this node is a peer and has it. */
-  blockOf(transactionId: string): Promise<number | undefined>
+  /** Finds a transaction, if this node is a peer and has committed it. */
+  locate(transactionId: string): Promise<{ readonly blockNumber: number; readonly code: number } | undefined>
 }
 
 export class Timelines {
@@ -58,10 +61,10 @@ export class Timelines {
 
   /** Answers other nodes, until the returned function is called. */
   serve(): () => void {
-    const { transport, channel, self, blockOf } = this.deps
+    const { transport, channel, self, locate } = this.deps
     transport.onRequest(SERVICE, channel, async (from, request) => {
       const { transactionId, blockNumber } = Question.decode(request)
-      const { at, steps } = this.own(transactionId, Number(blockNumber) || (await blockOf(transactionId)))
+      const { at, steps } = this.own(transactionId, Number(blockNumber) || (await locate(transactionId))?.blockNumber)
       const visible = steps.filter((step) => isVisible(step, self.mspId, mspIdOf(from)))
       return Answer.encode({ steps: visible, time: micros(performance.timeOrigin + at) })
     })
@@ -69,8 +72,8 @@ export class Timelines {
   }
 
   async timeline(transactionId: string, callerMspId: string): Promise<Timeline> {
-    const { self, clock, blockOf } = this.deps
-    const blockNumber = await blockOf(transactionId)
+    const { self, clock, locate } = this.deps
+    const { blockNumber, code } = (await locate(transactionId)) ?? {}
     const question = Question.encode({ transactionId, blockNumber: blockNumber ?? 0 })
     const own = { node: self, ...this.own(transactionId, blockNumber) }
     const others = this.deps.nodes().filter(({ name }) => name !== self.name)
@@ -80,7 +83,9 @@ export class Timelines {
       steps.filter((step) => isVisible(step, node.mspId, callerMspId)).map((step) => rowOf(step, node.name, at)),
     )
     const silent = answers.flatMap(({ node, steps }) => (steps === undefined ? node.name : []))
-    return { transactionId, blockNumber, steps: inOrder(rows), silent }
+    const missing = blockNumber === undefined ? [] : IN_EVERY_COMMITTED.filter((step) => !rows.some(({ name }) => name === step))
+    const status = code === undefined ? undefined : validationCodeName(code)
+    return { transactionId, blockNumber, status, steps: inOrder(rows), missing, silent }
   }
 
   private own(transactionId: string, blockNumber: number | undefined): { at: number; steps: ReportedStep[] } {
