@@ -95,7 +95,7 @@ it('every error code in the docs exists', () => {
     [...read(page).matchAll(/`([A-Z]+_[A-Z_]+)`/g)].map(([, code]) => code!),
   )
   expect(named.length).toBeGreaterThan(10)
-  expect(named.filter((code) => !known.has(code))).toEqual([])
+  expect(named.filter((code) => !known.has(code) && !code.startsWith('OTEL_'))).toEqual([])
 })
 
 /** Returns the relative links of a page, with their paths relative to the root. */

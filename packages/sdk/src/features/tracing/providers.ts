@@ -4,7 +4,7 @@ import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { realClock } from '@heddle/api/utilities'
 import { Context } from '@heddle/core/internal/compose/context'
 import type { Provider } from '@heddle/core/internal/compose/provider'
-import { useFactory, useStep, whenOpen } from '@heddle/core/internal/compose/provider'
+import { later, useFactory, useStep, whenOpen } from '@heddle/core/internal/compose/provider'
 import { Tokens } from '@heddle/core/internal/compose/tokens'
 import { StepRecorderToken } from '@heddle/core/internal/extension-points/step-recorder'
 import { NodeDepsToken } from '../../nodes/node-deps.ts'
@@ -29,7 +29,7 @@ export const TRACING: readonly Provider[] = [
   }),
   useFactory(
     timelines,
-    { channel, self, steps, environment, network: NodeDepsToken, blocks: Tokens.BlockStore },
+    { channel, self, steps, environment, network: NodeDepsToken, blocks: later(Tokens.BlockStore) },
     ({ channel, self, steps, environment: { clock, transport }, network: { directory }, blocks }) =>
       new Timelines({
         channel,
@@ -38,7 +38,7 @@ export const TRACING: readonly Provider[] = [
         transport,
         clock: realClock(clock),
         nodes: () => [...directory.peers(channel), ...directory.orderers(channel)],
-        locate: async (id) => (self.role === 'peer' && /^[0-9a-f]{64}$/.test(id) ? blocks.transaction(id) : undefined),
+        locate: async (id) => (self.role === 'peer' && /^[0-9a-f]{64}$/.test(id) ? blocks()?.transaction(id) : undefined),
       }),
   ),
   useFactory(StepRecorderToken, { steps, timelines }, ({ steps, timelines }) => ({
