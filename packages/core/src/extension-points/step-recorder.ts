@@ -18,6 +18,8 @@ export const STEP_NAMES = [
   'fetch private data',
   'store',
 ] as const
+
+/** The name of a step of a transaction on a node. */
 export type StepName = (typeof STEP_NAMES)[number]
 
 /** A request about one transaction. Its fields may come from a caller that is not authenticated. */
