@@ -1,4 +1,4 @@
-import { manualClock, silentLogger } from '@heddle/api/utilities'
+import { manualClock, silentLogger, systemClock } from '@heddle/api/utilities'
 import { expect, it, vi } from 'vitest'
 import {
   MAX_PARTS,
@@ -52,6 +52,15 @@ it('tells the caller whenever a call turns out to wait for something else', asyn
   step.end()
   await clock.advance(3 * WAIT_CHECK_INTERVAL_MS)
   expect(problems).toEqual(['peer0 was waiting for peer1, peer2', 'peer0 was waiting for peer2'])
+})
+
+it('does not keep the process alive for a step that never ends', () => {
+  const steps = new RecentSteps({ node: 'peer0', channel: 'main', clock: systemClock, logger: silentLogger })
+  const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
+  const before = timers()
+  const step = steps.begin('gateway submit', { transactionId: idOf(1), problems: [] })
+  expect(timers()).toBe(before)
+  step.end()
 })
 
 it('warns of slow transactions by their IDs, and counts those beyond its limit', async () => {

@@ -19,6 +19,18 @@ interface RecentStepsDeps {
   readonly logger: Logger
 }
 
+/** Returns a clock whose timers never keep the process alive. A step can outlast its client's timeout for as long as a node is down. */
+function inBackground(clock: Clock): Clock {
+  return {
+    now: () => clock.now(),
+    monotonic: () => clock.monotonic(),
+    setTimer(delay, task) {
+      const timer = clock.setTimer(delay, task)
+      return { cancel: () => timer.cancel() }
+    },
+  }
+}
+
 /** The last entries that were added. */
 class Ring<T> {
   readonly entries: T[] = []
@@ -44,7 +56,7 @@ export class RecentSteps implements StepOwner {
   constructor({ node, channel, clock, logger }: RecentStepsDeps) {
     this.node = node
     this.clock = clock
-    this.waitChecks = new Deadlines(clock, WAIT_CHECK_INTERVAL_MS)
+    this.waitChecks = new Deadlines(inBackground(clock), WAIT_CHECK_INTERVAL_MS)
     this.log = new StepLog(logger)
     this.spans = new StepSpans(node, channel)
   }
