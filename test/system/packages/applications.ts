@@ -10,7 +10,7 @@ import type { Registry } from '../support/registry.ts'
 import { LIST } from './starter.ts'
 import { shell, type Workspace } from './workspace.ts'
 
-const MAX_BACKEND_PACKAGES = 40
+const MAX_BACKEND_PACKAGES = 41
 const RESULT = 'read blue, heard put'
 
 const notes = defineChaincode({

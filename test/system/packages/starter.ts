@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 
-const MAX_PACKAGES = 124
+/** OpenTelemetry's SDK and exporters, which the command brings, are 13 of them. */
+const MAX_PACKAGES = 137
 const HEAVY_LIBRARY = /kafka|libp2p|^pg(-|$)/
 
 /** What npm and pnpm print about an install script that has failed, has not run for lack of a decision, or is decided needlessly. */
