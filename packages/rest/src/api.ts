@@ -1,5 +1,5 @@
 import type { ClientIdentity } from '@heddle/client'
-import { continuing } from '@heddle/client/protocol'
+import { withRemoteParent } from '@heddle/client/protocol'
 import type { PeerHost } from '@heddle/sdk'
 import { context } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
@@ -76,7 +76,9 @@ export async function addRoutes(
   })
   shareCapacity(app, callerOf)
   // An earlier hook would lose the context while the body is read.
-  app.addHook('preHandler', ({ headers }, _reply, done) => context.with(continuing(context.active(), headers.traceparent), done))
+  app.addHook('preHandler', ({ headers }, _reply, done) =>
+    context.with(withRemoteParent(context.active(), headers.traceparent), done),
+  )
   await openApiRoute(app, callerOf)
   callRoutes(app, callerOf)
   ledgerRoutes(app, callerOf)

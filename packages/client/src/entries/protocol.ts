@@ -1,11 +1,12 @@
 // `@heddle/client/protocol` is internal: what the servers of `@heddle/fabric` and `@heddle/rest` share with the client. It does not load gRPC.
 
 export { withKey } from '../connect/signer-key.ts'
+export type { ProblemList } from '../gateway/connection.ts'
 export { DEFAULT_TIMEOUTS } from '../gateway/options.ts'
 export { formatPosition } from '../gateway/position.ts'
 export { checkSubmittable } from '../gateway/prepared-transaction.ts'
 export { recordedIn, SERVER, type SubmitServer } from '../gateway/recorded-transaction.ts'
-export { continuing } from '../gateway/spans.ts'
+export { withRemoteParent } from '../gateway/spans.ts'
 export { EXACT_ERROR_DATA } from '../protocol/exact-error.ts'
 export {
   HEARTBEAT_INTERVAL_MS,

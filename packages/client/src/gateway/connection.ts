@@ -3,10 +3,15 @@ import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
 
+/** Collects a line for each node that fails or is slow during a call. An array of strings is one. */
+export interface ProblemList {
+  push(problem: string): void
+}
+
 /** What the calls of all steps have. */
 interface StepCall {
-  /** Takes a line for each node that fails or is slow. If the step times out, its error lists them. */
-  readonly problems?: Pick<string[], 'push'> | undefined
+  /** If the step times out, its error lists these. */
+  readonly problems?: ProblemList | undefined
   /** The W3C trace context of the caller's span. A node must not trust it to be well-formed. */
   readonly traceparent?: string | undefined
 }

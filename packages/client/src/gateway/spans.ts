@@ -25,7 +25,7 @@ export function traceparentOf(span: Span): string | undefined {
 }
 
 /** Returns a context that continues the trace of a `traceparent`. It is `base` if that has a span already, or if the header is malformed. */
-export function continuing(base: Context, traceparent: unknown): Context {
+export function withRemoteParent(base: Context, traceparent: unknown): Context {
   const parts = typeof traceparent === 'string' ? TRACEPARENT.exec(traceparent) : null
   if (parts === null || trace.getSpan(base) !== undefined) return base
   const ids = { traceId: parts[1]!, spanId: parts[2]!, traceFlags: Number.parseInt(parts[3]!, 16) & 1, isRemote: true }
@@ -45,7 +45,7 @@ export function endSpan(span: Span, errorType: string | undefined, time?: number
 interface TracedTransaction {
   readonly channel: string
   readonly transactionId: string
-  /** That of the transaction's first step. The others continue its trace if the application has none. */
+  /** The trace context of the transaction's first step. Later steps continue its trace if the application has none. */
   readonly traceparent?: string | undefined
 }
 
@@ -56,7 +56,7 @@ export function inStepSpan<T>(
   send: (traceparent: string | undefined) => Promise<T>,
 ): Promise<T> {
   const attributes = { 'heddle.channel': of.channel, [TRANSACTION_ID_ATTRIBUTE]: of.transactionId }
-  const parent = continuing(context.active(), of.traceparent)
+  const parent = withRemoteParent(context.active(), of.traceparent)
   const span = trace.getTracer('heddle').startSpan(`client ${step}`, { kind: SpanKind.CLIENT, attributes }, parent)
   return endingWith(span, send(traceparentOf(span)))
 }

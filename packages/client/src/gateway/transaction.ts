@@ -23,7 +23,7 @@ interface TransactionData {
   readonly signal: AbortSignal | undefined
   /** Whether to check after the commit that the ledger has this transaction, and not another with its ID. */
   readonly isReadBack?: boolean | undefined
-  /** That of the endorsement. */
+  /** The trace context of the endorsement's span. */
   readonly traceparent?: string | undefined
 }
 

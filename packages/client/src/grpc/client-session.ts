@@ -3,13 +3,11 @@ import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation
 import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
 import { messageOf } from '@heddle/api/internal/model/errors'
 import { MAX_TIMER_MS } from '@heddle/api/internal/ports/clock'
-import type { ProposalCall } from '../gateway/connection.ts'
+import type { ProblemList } from '../gateway/connection.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES } from '../protocol/limits.ts'
 import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, type SessionCall } from '../protocol/session.ts'
 import { EXACT_ERROR, Status } from '../protocol/status.ts'
 import { MAX_PROBLEM_CHARS, MAX_PROBLEMS, MAX_RESPONSE_BYTES } from './limits.ts'
-
-type StepProblems = ProposalCall['problems']
 
 /** A call that the server starts by itself once another has succeeded. */
 export interface FollowUp {
@@ -30,13 +28,13 @@ export interface SessionObserver {
   onClosed(failure: Error | undefined): void
 }
 
-/** A call, with the receiver of what the peer says while the call is slow. */
+/** A call before it is encoded. The peer adds to `problems` while the call is slow. */
 export interface OutgoingCall extends Omit<SessionCall, 'wantsProblems'> {
-  readonly problems?: StepProblems
+  readonly problems?: ProblemList | undefined
 }
 
 interface PendingCall extends PromiseWithResolvers<Uint8Array> {
-  readonly problems: StepProblems
+  readonly problems: ProblemList | undefined
   problemCount: number
   readonly timer: NodeJS.Timeout
   readonly followUp: FollowUp | undefined

@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { firstResponse } from '@heddle/api/internal/concurrency/first-response'
 import type { HeddleError } from '@heddle/api/internal/model/errors'
+import type { ProblemList } from '../gateway/connection.ts'
 import { isStillRunning } from '../gateway/errors.ts'
 import { HEARTBEAT_INTERVAL_MS } from '../protocol/limits.ts'
 import { GrpcChannel, type GrpcEndpoint } from './grpc-channel.ts'
@@ -46,7 +47,7 @@ export interface FailoverCall {
   readonly transactionId?: string
   /** For all peers together. */
   readonly timeoutMs: number
-  readonly problems?: Pick<string[], 'push'> | undefined
+  readonly problems?: ProblemList | undefined
   /** Restricts the call to one peer. */
   readonly only?: GatewayPeer | undefined
 }

@@ -11,7 +11,7 @@ export function withTraceparent(request: Uint8Array, traceparent: string | undef
   return traceparent === undefined ? request : concatBytes(request, TraceContext.encode({ traceparent }))
 }
 
-/** A malformed field does not fail its request. The result still has to be checked, as `continuing` does. */
+/** A malformed field does not fail its request. The result still has to be checked, as `withRemoteParent` does. */
 export function traceparentIn(request: Uint8Array): string | undefined {
   return decoded(() => TraceContext.decode(request).traceparent) || undefined
 }

@@ -89,7 +89,7 @@ export class Endorser {
       const creator = await checks.authenticate(parsed, channel)
       const system = runner.systemChaincode(parsed.chaincode)
       const request = { transactionId: parsed.txId, traceparent: options.traceparent, clientMspId: creator.mspId }
-      // A read of the blocks or the configuration is no transaction.
+      // `qscc` and `cscc` run no transaction, so their calls are not measured.
       if (system?.simulates !== false)
         step = channel?.steps?.begin(options.evaluate === true ? 'evaluate' : 'endorse', request) ?? NO_STEP
       share = capacity.admit(creator, channel?.name)
@@ -104,15 +104,15 @@ export class Endorser {
       const answer = await (parsed.asOfBlock === undefined
         ? runner.answer(parsed, channel, creator, options, share, step)
         : runner.answerFromPast(parsed, channel, creator, memory, step))
+      const isRefused = answer.response!.status >= 400
       // If the transaction has committed since the check above, the chaincode may have refused because of its effects.
-      if (answer.response!.status >= 400 && options.evaluate !== true && (await channel?.hasTransaction(parsed.txId)))
-        throw duplicate(parsed)
+      if (isRefused && options.evaluate !== true && (await channel?.hasTransaction(parsed.txId))) throw duplicate(parsed)
       share.turn?.release()
       memory.hold(answer.payload.length + answer.response!.payload.length)
       const name = channel?.name ?? ''
-      if (answer.response!.status >= 400) step.end(REFUSED)
-      if (answer.payload.length === 0 || answer.response!.status >= 400) {
-        this.metrics.responded(name, parsed.chaincode, answer.response!.status >= 400 ? 'refused' : 'evaluated', started)
+      if (isRefused) step.end(REFUSED)
+      if (answer.payload.length === 0 || isRefused) {
+        this.metrics.responded(name, parsed.chaincode, isRefused ? 'refused' : 'evaluated', started)
         return answer
       }
       // Signing can queue for a long time, so the simulation has already released its view.

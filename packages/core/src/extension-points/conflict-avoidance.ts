@@ -23,7 +23,7 @@ export interface HotKey extends KeyView {
  * may let any proposal proceed. It must end every wait within the client's timeout.
  */
 export interface ConflictAvoidance {
-  /** Called before a proposal is endorsed. Returns undefined if the proposal is never delayed. Each wait is a part of `step`. */
+  /** Called before a proposal is endorsed. Returns undefined if the proposal is never delayed. Each wait is a child of `step`. */
   hold(call: ProposalCall, proposal: ParsedProposal, signal: AbortSignal | undefined, step: Step): HeldProposal | undefined
   /** Called before a transaction goes to an orderer. It may return a function, which is called if the submission fails. */
   submitted(transactionId: string, payload: Uint8Array): (() => void) | undefined

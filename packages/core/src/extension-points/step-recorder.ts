@@ -1,4 +1,5 @@
 import { coreToken } from '@heddle/api/internal/ports/tokens'
+import type { ProblemList } from '@heddle/client/internal/gateway/connection'
 
 /** The steps of a transaction on the nodes, in the order of the pipeline. */
 export const STEP_NAMES = [
@@ -28,7 +29,7 @@ export interface StepRequest {
   /** The W3C trace context of the caller. */
   readonly traceparent?: string | undefined
   /** Takes a line whenever the step turns out to wait for something else. */
-  readonly problems?: Pick<string[], 'push'> | undefined
+  readonly problems?: ProblemList | undefined
   /** The organization of the client, once that is authenticated. */
   readonly clientMspId?: string | undefined
 }
@@ -58,7 +59,7 @@ export interface TimelineStep {
   readonly name: StepName
   /** The node or chaincode that was called. */
   readonly subject?: string | undefined
-  /** 0 unless it is a part of the nearest step before it that has a lower depth. */
+  /** 1 for a child step, which follows its parent in the list, and otherwise 0. */
   readonly depth: number
   /** In milliseconds since the first step of the timeline began. */
   readonly start: number

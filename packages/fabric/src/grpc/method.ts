@@ -1,4 +1,5 @@
 import type { Reservation, Tenant } from '@heddle/api/utilities'
+import type { ProblemList } from '@heddle/client/protocol'
 import type { Cancellation } from '@heddle/sdk/host'
 
 /** What the calls of one session share. */
@@ -19,10 +20,10 @@ export interface Call {
   readonly cancellation: Cancellation
   /** Whether the request has the header {@link ALLOW_CONFLICTS}. */
   readonly allowsConflicts: boolean
-  /** The request's header of that name. */
+  /** The W3C trace context in the request's headers. */
   readonly traceparent?: string | undefined
   /** Tells the client what a slow call is waiting for, if the client can receive that. */
-  readonly problems?: Pick<string[], 'push'> | undefined
+  readonly problems?: ProblemList | undefined
   /** Whether the client is Heddle's own, which asks for the exact form of errors. */
   readonly wantsExactError: boolean
   /** The milliseconds until the client's deadline, or Infinity. */

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
 import { InFlightMap, MAX_TIMER_MS } from '@heddle/api/utilities'
+import type { ProblemList } from '@heddle/client/protocol'
 import {
   MAX_BATCH_BYTES,
   MAX_BATCH_RECORDS,
@@ -187,7 +188,7 @@ export class ServerSession implements StreamReceiver, SessionState {
 
 /** A unary call that travels as records of a session. */
 class RecordCall extends ServerCall {
-  readonly problems: Pick<string[], 'push'> | undefined
+  readonly problems: ProblemList | undefined
 
   constructor(
     readonly session: ServerSession,
@@ -200,9 +201,8 @@ class RecordCall extends ServerCall {
     this.problems = wantsProblems ? this : undefined
   }
 
-  push(problem: string): number {
+  push(problem: string): void {
     if (!this.ended) this.session.enqueue(Symbol(), { id: this.id, problem })
-    return 0
   }
 
   /** A session closes its calls as soon as it ends. */

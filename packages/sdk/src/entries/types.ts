@@ -38,6 +38,7 @@ export type {
   EventsCall,
   GatewayConnection,
   PreparedTransaction,
+  ProblemList,
   ProposalCall,
   StatusCall,
   SubmitCall,

@@ -65,9 +65,9 @@ export class Pusher {
       const offerNext = (): void => {
         const node = candidates[next++]
         if (node === undefined) return
-        const part = step?.child('distribute private data', node)
+        const child = step?.child('distribute private data', node)
         const done = (failure: Failure | undefined): void => {
-          part?.end(failure)
+          child?.end(failure)
           answered(node, failure)
         }
         this.enqueue(node, { reference, done })

@@ -7,21 +7,18 @@ export const MAX_WARNINGS_PER_MINUTE = 20
 /** How often a gateway checks what a call is waiting for. */
 export const WAIT_CHECK_INTERVAL_MS = 1_000
 
-/** The steps that a node keeps for each channel, without counting their parts. A transaction has three on its gateway's peer. */
+/** The steps that a node keeps for each channel, without counting their children. A transaction has three on its gateway's peer. */
 export const RECENT_STEPS = 10_000
 
 /** Steps that take this long are also kept apart from the others, which at a high rate last only seconds. */
 export const NOTABLE_STEP_MS = 500
 export const NOTABLE_STEPS = 2_000
 
-/** A contract can call others thousands of times. */
-export const MAX_PARTS = 32
+/** The children that a step keeps. A contract can call others thousands of times. */
+export const MAX_CHILD_STEPS = 32
 
-/** The steps of one node in a timeline, with their parts. A client can repeat a proposal without end. */
+/** The steps of one node in a timeline, with their children. A client can repeat a proposal without end. */
 export const MAX_TIMELINE_STEPS = 200
-
-/** How long a peer waits for the steps of other nodes. */
-export const TIMELINE_TIMEOUT_MS = 1_200
 
 /** The transactions whose trace a process remembers, so that the spans of their ordering and commit can join it. */
 export const KNOWN_TRACES = 10_000

@@ -2,13 +2,13 @@ import { endSpan, errorTypeOf, traceparentOf } from '@heddle/client/internal/gat
 import type { Step, StepName } from '@heddle/core/internal/extension-points/step-recorder'
 import { NO_STEP, REFUSED } from '@heddle/core/internal/extension-points/step-recorder'
 import type { Span } from '@opentelemetry/api'
-import { MAX_PARTS } from './limits.ts'
+import { MAX_CHILD_STEPS } from './limits.ts'
 
 /** What a step needs from its recorder. */
 export interface StepOwner {
   /** Returns the monotonic time. */
   now(): number
-  startPartSpan(part: MeasuredStep, parent: Span): Span
+  startChildSpan(child: MeasuredStep, parent: Span): Span
 }
 
 /** One measurement, from which the span, the log line and the row of a timeline are all made. */
@@ -16,7 +16,7 @@ export class MeasuredStep implements Step {
   readonly startedAt: number
   endedAt: number | undefined
   error: string | undefined
-  parts: MeasuredStep[] | undefined
+  children: MeasuredStep[] | undefined
   /** Without a span of its own, a step passes on the context of its caller. */
   traceparent: string | undefined
   private span: Span | undefined
@@ -37,13 +37,13 @@ export class MeasuredStep implements Step {
   }
 
   child(name: StepName, subject?: string): Step {
-    if (this.parts?.length === MAX_PARTS) return NO_STEP
-    const part = new MeasuredStep(this.owner, name, this.of, subject)
-    part.traceparent = this.traceparent
-    if (this.span !== undefined) part.recordIn(this.owner.startPartSpan(part, this.span))
-    if (this.parts === undefined) this.parts = [part]
-    else this.parts.push(part)
-    return part
+    if (this.children?.length === MAX_CHILD_STEPS) return NO_STEP
+    const child = new MeasuredStep(this.owner, name, this.of, subject)
+    child.traceparent = this.traceparent
+    if (this.span !== undefined) child.recordIn(this.owner.startChildSpan(child, this.span))
+    if (this.children === undefined) this.children = [child]
+    else this.children.push(child)
+    return child
   }
 
   recordIn(span: Span): void {

@@ -1,7 +1,7 @@
 import { manualClock, silentLogger, systemClock } from '@heddle/api/utilities'
 import { expect, it, vi } from 'vitest'
 import {
-  MAX_PARTS,
+  MAX_CHILD_STEPS,
   MAX_WARNINGS_PER_MINUTE,
   NOTABLE_STEP_MS,
   RECENT_STEPS,
@@ -31,11 +31,11 @@ it('forgets quick steps first, and keeps no quick query', async () => {
   expect(counts()).toEqual([0, 1, 0])
 })
 
-it('bounds the parts of a step, and ignores a malformed ID', () => {
+it('bounds the children of a step, and ignores a malformed ID', () => {
   const { steps } = recorder()
   const step = steps.begin('endorse', { transactionId: idOf(1) })
   for (let i = 0; i < 1_000; i++) step.child('chaincode', 'callee').end()
-  expect(steps.find(idOf(1), undefined)[0]!.parts).toHaveLength(MAX_PARTS)
+  expect(steps.find(idOf(1), undefined)[0]!.children).toHaveLength(MAX_CHILD_STEPS)
   steps.begin('order', { transactionId: 'x'.repeat(65) }).end()
   expect(steps.find('x'.repeat(65), undefined)).toEqual([])
 })
@@ -67,9 +67,9 @@ it('warns of slow transactions by their IDs, and counts those beyond its limit',
   const { clock, logger, steps } = recorder()
   const commit = async (count: number) => {
     const step = steps.beginCommit(7)
-    const part = step.child('validate')
+    const child = step.child('validate')
     await clock.advance(SLOW_STEP_MS)
-    part.end()
+    child.end()
     step.committed(
       Array.from({ length: count }, (_, i) => idOf(i)),
       new Uint8Array(count).fill(11),
@@ -82,7 +82,7 @@ it('warns of slow transactions by their IDs, and counts those beyond its limit',
     txId: idOf(0),
     block: 7,
     code: 'MVCC_READ_CONFLICT',
-    parts: [{ step: 'validate', ms: SLOW_STEP_MS }],
+    children: [{ step: 'validate', ms: SLOW_STEP_MS }],
   })
   await clock.advance(60_000)
   await commit(1)

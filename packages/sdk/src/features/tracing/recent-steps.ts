@@ -1,6 +1,7 @@
 import { type Deadline, Deadlines, type Expiring } from '@heddle/api/internal/concurrency/deadlines'
 import { TxValidationCode, validationCodeName } from '@heddle/api/internal/model/validation-code'
 import type { Clock, Logger } from '@heddle/api/utilities'
+import type { ProblemList } from '@heddle/client/internal/gateway/connection'
 import type { BlockStep, Step, StepName, StepRequest } from '@heddle/core/internal/extension-points/step-recorder'
 import { NO_STEP } from '@heddle/core/internal/extension-points/step-recorder'
 import type { Span } from '@opentelemetry/api'
@@ -11,6 +12,8 @@ import { StepSpans } from './step-spans.ts'
 
 /** The length of every ID that an endorser accepts. */
 const ID_LENGTH = 64
+/** A `traceparent` of another length is malformed, and may be large, so it is neither kept nor passed on. */
+const TRACEPARENT_LENGTH = 55
 
 interface RecentStepsDeps {
   readonly node: string
@@ -68,8 +71,7 @@ export class RecentSteps implements StepOwner {
   begin(name: StepName, { transactionId, traceparent, problems, clientMspId }: StepRequest): Step {
     if (transactionId.length !== ID_LENGTH) return NO_STEP
     const step = new RootStep(this, name, transactionId, clientMspId)
-    // Anything else is malformed, and may be large.
-    if (traceparent?.length === 55) step.traceparent = traceparent
+    if (traceparent?.length === TRACEPARENT_LENGTH) step.traceparent = traceparent
     const span = this.spans.start(step, transactionId, step.traceparent)
     if (span !== undefined) step.recordIn(span)
     if (problems !== undefined) step.reportWaitsTo(problems)
@@ -91,8 +93,8 @@ export class RecentSteps implements StepOwner {
     return [...found].sort((a, b) => a.startedAt - b.startedAt)
   }
 
-  startPartSpan(part: MeasuredStep, parent: Span): Span {
-    return this.spans.startPart(part, parent, part.of as string)
+  startChildSpan(child: MeasuredStep, parent: Span): Span {
+    return this.spans.startChild(child, parent, child.of as string)
   }
 
   ended(step: RootStep): void {
@@ -110,9 +112,9 @@ export class RecentSteps implements StepOwner {
   }
 }
 
-/** A step that is no part of another. */
+/** A step without a parent. */
 export class RootStep extends MeasuredStep implements BlockStep, Expiring {
-  private waits: { readonly problems: Pick<string[], 'push'>; check: Deadline; last: string } | undefined
+  private waits: { readonly problems: ProblemList; check: Deadline; last: string } | undefined
 
   constructor(
     protected override readonly owner: RecentSteps,
@@ -129,13 +131,13 @@ export class RootStep extends MeasuredStep implements BlockStep, Expiring {
   }
 
   /** The client's timeout ends the call before the gateway can answer, so the client must hear earlier what the call is waiting for. */
-  reportWaitsTo(problems: Pick<string[], 'push'>): void {
+  reportWaitsTo(problems: ProblemList): void {
     this.waits = { problems, check: this.owner.waitChecks.set(this), last: '' }
   }
 
   expire(): void {
     const waits = this.waits!
-    const awaited = (this.parts ?? []).flatMap(({ subject = 'a conflicting transaction', endedAt }) =>
+    const awaited = (this.children ?? []).flatMap(({ subject = 'a conflicting transaction', endedAt }) =>
       endedAt === undefined ? subject : [],
     )
     const { node } = this.owner

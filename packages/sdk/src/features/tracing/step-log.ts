@@ -13,12 +13,12 @@ export class StepLog {
 
   constructor(private readonly logger: Logger) {}
 
-  /** @param code that of the step's error, or the validation code of an invalid transaction */
+  /** @param code the code of the step's error, or the validation code of an invalid transaction */
   finished(step: MeasuredStep, txId: string, code: string | undefined): void {
     const level = step.duration >= SLOW_STEP_MS && this.mayWarn(step.endedAt!) ? 'warn' : 'debug'
     if (!this.logger.isEnabled(level)) return
-    const parts = step.parts?.map((part) => ({ ...fieldsOf(part), isRunning: part.endedAt === undefined || undefined }))
-    const fields = { txId, block: step.name === 'commit' ? step.of : undefined, ...fieldsOf(step), code, parts }
+    const children = step.children?.map((child) => ({ ...fieldsOf(child), isRunning: child.endedAt === undefined || undefined }))
+    const fields = { txId, block: step.name === 'commit' ? step.of : undefined, ...fieldsOf(step), code, children }
     if (level === 'debug') this.logger.debug(fields, 'a step of a transaction has ended')
     else {
       this.logger.warn({ ...fields, omitted: this.omitted || undefined }, 'a step of a transaction was slow')

@@ -1,4 +1,4 @@
-import { continuing, endSpan, TRANSACTION_ID_ATTRIBUTE, traceparentOf } from '@heddle/client/internal/gateway/spans'
+import { endSpan, TRANSACTION_ID_ATTRIBUTE, traceparentOf, withRemoteParent } from '@heddle/client/internal/gateway/spans'
 import type { StepName } from '@heddle/core/internal/extension-points/step-recorder'
 import { type Attributes, type Context, ROOT_CONTEXT, type Span, SpanKind, trace } from '@opentelemetry/api'
 import { KNOWN_TRACES } from './limits.ts'
@@ -27,24 +27,24 @@ export class StepSpans {
   /** Starts the span of a request, if the node samples its transaction. */
   start(step: MeasuredStep, transactionId: string, traceparent: string | undefined): Span | undefined {
     if (!this.isSampled(transactionId)) return undefined
-    const parent = continuing(ROOT_CONTEXT, traceparent ?? known.get(transactionId) ?? older.get(transactionId))
+    const parent = withRemoteParent(ROOT_CONTEXT, traceparent ?? known.get(transactionId) ?? older.get(transactionId))
     const span = this.startSpan(step, SpanKind.SERVER, parent, transactionId)
-    // Also if the SDK has dropped the span, because the later ones must then be dropped too.
+    // The context of an unsampled span is remembered too, so that the SDK drops the transaction's later spans as well.
     const context = LEADS_TO_COMMIT.has(step.name) ? traceparentOf(span) : undefined
     if (context !== undefined) remember(transactionId, context)
     return span
   }
 
-  startPart(part: MeasuredStep, parent: Span, transactionId: string): Span {
-    const kind = part.name.startsWith('call ') ? SpanKind.CLIENT : SpanKind.INTERNAL
-    return this.startSpan(part, kind, trace.setSpan(ROOT_CONTEXT, parent), transactionId)
+  startChild(child: MeasuredStep, parent: Span, transactionId: string): Span {
+    const kind = child.name.startsWith('call ') ? SpanKind.CLIENT : SpanKind.INTERNAL
+    return this.startSpan(child, kind, trace.setSpan(ROOT_CONTEXT, parent), transactionId)
   }
 
   /** Records the finished commit of a block for one of its transactions. `invalid` is the validation code, unless that is VALID. */
   recordCommit(commit: MeasuredStep, transactionId: string, invalid: string | undefined): void {
     const span = this.start(commit, transactionId, undefined)
     if (span?.isRecording() !== true) return
-    for (const part of commit.parts ?? []) endSpan(this.startPart(part, span, transactionId), part.error, part.endedAt)
+    for (const child of commit.children ?? []) endSpan(this.startChild(child, span, transactionId), child.error, child.endedAt)
     endSpan(span.setAttribute('heddle.block.number', commit.of), invalid, commit.endedAt)
   }
 

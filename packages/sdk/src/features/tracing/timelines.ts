@@ -10,15 +10,16 @@ import type { StepName, Timeline, TimelineStep } from '@heddle/core/internal/ext
 import { STEP_NAMES } from '@heddle/core/internal/extension-points/step-recorder'
 import type { DirectoryNode } from '../../directory/network-directory.ts'
 import { MAX_REPORT_BYTES } from '../../rpc/limits.ts'
+import { OBSERVATION_TIMEOUT_MS } from '../status/limits.ts'
 import { mspIdOf } from '../status/progress-over-transport.ts'
-import { MAX_TIMELINE_STEPS, TIMELINE_TIMEOUT_MS } from './limits.ts'
+import { MAX_TIMELINE_STEPS } from './limits.ts'
 import type { MeasuredStep } from './measured-step.ts'
 import type { RecentSteps } from './recent-steps.ts'
 
 const SERVICE = 'transaction-steps'
 
 const Question = message('heddle.StepsQuestion', { transactionId: string(1), blockNumber: uint64(2) })
-/** A part follows its step, and repeats its audience. Times are in microseconds. */
+/** A child follows its step, and repeats its audience. Times are in microseconds. */
 const ReportedStep = message('heddle.ReportedStep', {
   name: string(1),
   subject: string(2),
@@ -78,7 +79,7 @@ export class Timelines {
     const own = { node: self, ...this.own(transactionId, blockNumber) }
     const others = this.deps.nodes().filter(({ name }) => name !== self.name)
     const askAll = (signal: AbortSignal) => Promise.all(others.map((node) => this.ask(node, question, signal)))
-    const answers = [own, ...(await withTimeout(clock, TIMELINE_TIMEOUT_MS, askAll))]
+    const answers = [own, ...(await withTimeout(clock, OBSERVATION_TIMEOUT_MS, askAll))]
     const rows = answers.flatMap(({ node, at, steps = [] }) =>
       steps.filter((step) => isVisible(step, node.mspId, callerMspId)).map((step) => rowOf(step, node.name, at)),
     )
@@ -92,9 +93,12 @@ export class Timelines {
     const { steps } = this.deps
     const now = steps.now()
     const reported = (step: MeasuredStep, depth: number, clientMspId = ''): ReportedStep[] => {
-      const { name, subject = '', error = '', parts = [] } = step
+      const { name, subject = '', error = '', children = [] } = step
       const times = { age: micros(now - step.startedAt), duration: micros(step.duration), isRunning: step.endedAt === undefined }
-      return [{ name, subject, depth, error, clientMspId, ...times }, ...parts.flatMap((part) => reported(part, 1, clientMspId))]
+      return [
+        { name, subject, depth, error, clientMspId, ...times },
+        ...children.flatMap((child) => reported(child, 1, clientMspId)),
+      ]
     }
     const found = steps.find(transactionId, blockNumber).slice(0, MAX_TIMELINE_STEPS)
     return { at: now, steps: found.flatMap((step) => reported(step, 0, step.clientMspId)).slice(0, MAX_TIMELINE_STEPS) }
@@ -136,7 +140,7 @@ function rowOf({ name, subject, depth, age, duration, isRunning, error }: Report
   }
 }
 
-/** Sorts the steps by their start, each with its parts, and counts the time from the first. */
+/** Sorts the steps by their start, each with its children, and counts the time from the first. */
 function inOrder(rows: readonly TimelineStep[]): TimelineStep[] {
   const groups: TimelineStep[][] = []
   for (const row of rows)
