@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { PassThrough } from 'node:stream'
+import { PassThrough, type Readable } from 'node:stream'
 import { FairPool } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
 import type { FastifyReply } from 'fastify'
@@ -9,6 +9,11 @@ import { problemOf } from './problem.ts'
 
 /** An event's ID is the position after it. Its data is computed when it is sent, because a waiting stream keeps its last message in memory. */
 type Message = readonly [id: string, data: () => object]
+
+/** Answers a request with an event stream. */
+export function sendStream(reply: FastifyReply, body: Readable): FastifyReply {
+  return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(body)
+}
 
 /** The open event streams of a server. */
 export class EventStreams {
@@ -23,10 +28,9 @@ export class EventStreams {
   /** @param read calls `reached` with the positions that no event has, from which a consumer can resume too */
   open(
     caller: Payer,
-    reply: FastifyReply,
     read: (signal: AbortSignal, reached: (id: string, hash?: Uint8Array) => void) => AsyncIterable<Message>,
     { startsWithId = true } = {},
-  ): FastifyReply {
+  ): Readable {
     const { tenant } = caller
     const slot = this.slots.usedByIdentity(tenant) < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
     if (slot === undefined)
@@ -49,7 +53,7 @@ export class EventStreams {
       this.streams.delete(ended)
       slot.release()
     })
-    return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(body)
+    return body
   }
 
   close(): void {

@@ -41,6 +41,9 @@ export const HEARTBEAT_INTERVAL_MS = 15_000
 /** How long the consumer of an event stream may read nothing before it is disconnected. It can resume from its last event. */
 export const STALL_TIMEOUT_MS = 60_000
 
+/** The most bytes of events in the response to one poll of a relay. */
+export const MAX_POLL_BYTES = 1024 * 1024
+
 /** A shorter token could be guessed. */
 export const MIN_TOKEN_LENGTH = 16
 

@@ -15,6 +15,7 @@ export {
   MAX_RECORD_BYTES,
   STREAM_WINDOW_BYTES,
 } from '../protocol/limits.ts'
+export { PollRequest, PollResponse } from '../protocol/poll.ts'
 export { seenIn } from '../protocol/seen.ts'
 export {
   ALLOW_CONFLICTS,

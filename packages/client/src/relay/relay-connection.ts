@@ -1,5 +1,6 @@
 // The relay's protocol is Fabric's service gateway.Gateway over plain HTTP: a request is posted to the name of its method, and both bodies are
-// protobuf. An error is a problem (RFC 9457) with Heddle's code and data, and chaincode events are server-sent events.
+// protobuf. An error is a problem (RFC 9457) with Heddle's code and data, and chaincode events are server-sent events. With `?poll`, the relay
+// keeps those events for the method `poll`, and answers with the status 201 and a ticket.
 
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { concatBytes, fromBase64, fromHex } from '@heddle/api/internal/model/bytes'
@@ -32,8 +33,11 @@ import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayErr
 import { wrongLedger } from '../gateway/position.ts'
 import { preparedTransaction } from '../gateway/prepared-transaction.ts'
 import { readExactError } from '../protocol/exact-error.ts'
+import { PollRequest, PollResponse } from '../protocol/poll.ts'
 import { withSeen } from '../protocol/seen.ts'
 import { withTraceparent } from '../protocol/traceparent.ts'
+import { Poller } from './poller.ts'
+import { takeStreamSlot } from './stream-slots.ts'
 
 /** The largest response or event: Fabric's largest message. */
 const MAX_RESPONSE_BYTES = 100 * 1024 * 1024
@@ -46,6 +50,7 @@ const METHODS = {
   submit: [SubmitError, 'SUBMIT_REFUSED', 'SUBMIT_UNAVAILABLE', 'OUTCOME_UNKNOWN'],
   status: [CommitStatusError, 'COMMIT_STATUS_REFUSED', 'COMMIT_STATUS_UNAVAILABLE', 'COMMIT_STATUS_UNAVAILABLE'],
   events: [EventsError, 'EVENTS_REFUSED', 'EVENTS_UNAVAILABLE', 'EVENTS_UNAVAILABLE'],
+  poll: [EventsError, 'EVENTS_REFUSED', 'EVENTS_UNAVAILABLE', 'EVENTS_UNAVAILABLE'],
 } as const
 type Method = keyof typeof METHODS
 
@@ -56,6 +61,8 @@ interface RelayCall {
   readonly transactionId?: string
   readonly query?: string
   readonly traceparent?: string | undefined
+  /** Whether the request may outlive its page. */
+  readonly keepalive?: boolean
 }
 
 /** The connection of one gateway to a relay. Everything that it receives is hostile. */
@@ -65,6 +72,12 @@ export class RelayConnection implements GatewayConnection {
   readonly isRelayed = true
   /** The streams that have not been opened yet. */
   private readonly opening = new Set<Promise<unknown>>()
+  private readonly poller = new Poller((request) =>
+    this.call(
+      { method: 'poll', body: PollRequest.encode(request), signal: undefined, keepalive: request.read.length === 0 },
+      (bytes) => PollResponse.decode(bytes),
+    ),
+  )
 
   constructor(
     private readonly url: URL,
@@ -121,12 +134,12 @@ export class RelayConnection implements GatewayConnection {
     }
     const startPosition = startBlock === undefined ? { nextCommit: {} } : { specified: { number: startBlock } }
     const request = ChaincodeEventsRequest.encode({ channelId, chaincodeId, identity, startPosition })
+    const ended = new AbortController()
     const opened = call.sign!(request).then((signature) =>
-      this.post({
-        method: 'events',
-        body: withSeen(SignedChaincodeEventsRequest.encode({ request, signature }), call.seen),
-        signal,
-      }),
+      this.openStream(
+        withSeen(SignedChaincodeEventsRequest.encode({ request, signature }), call.seen),
+        AbortSignal.any([signal, ended.signal]),
+      ),
     )
     this.opening.add(opened)
     try {
@@ -147,6 +160,8 @@ export class RelayConnection implements GatewayConnection {
     } catch (cause) {
       if (signal.aborted) return
       throw lost('events', cause)
+    } finally {
+      ended.abort()
     }
   }
 
@@ -161,6 +176,13 @@ export class RelayConnection implements GatewayConnection {
   /** With this method, listeners resume after a failure. */
   async readBlock(): Promise<undefined> {}
 
+  /** Returns the bytes of an event stream. It is polled if the browser has no connection to spare. */
+  private async openStream(body: Uint8Array, signal: AbortSignal): Promise<Response['body']> {
+    const call = { method: 'events', body, signal, query: (await takeStreamSlot(this.url, signal)) ? '' : '?poll' } as const
+    const response = await this.post(call)
+    return response.status === 201 ? this.poller.open(utf8Text(await this.bodyOf(call, response)), signal) : response.body
+  }
+
   /** @param read returns undefined if the response is not what the method returns, such as a page of the application's server */
   private async call<T>(call: RelayCall, read: (response: Uint8Array) => T | undefined): Promise<T> {
     const bytes = await this.bodyOf(call, await this.post(call))
@@ -171,13 +193,13 @@ export class RelayConnection implements GatewayConnection {
 
   /** Returns a successful response, whose body has not been read. */
   private async post(call: RelayCall): Promise<Response> {
-    const { method, signal = null, transactionId, query = '' } = call
+    const { method, signal = null, transactionId, query = '', keepalive = false } = call
     // A header would need the consent of the relay's CORS policy.
     const body = withTraceparent(call.body, call.traceparent)
     const request = { method: 'POST', headers: { 'content-type': 'application/x-protobuf' }, body: new Uint8Array(body), signal }
     // A redirect could take the transient data to another site.
-    const response = await this.send(new URL(method + query, this.url), { ...request, redirect: 'error' }).catch((cause) =>
-      Promise.reject(lost(method, cause, transactionId)),
+    const response = await this.send(new URL(method + query, this.url), { ...request, keepalive, redirect: 'error' }).catch(
+      (cause) => Promise.reject(lost(method, cause, transactionId)),
     )
     if (response.ok) return response
     throw refusal(method, utf8Text(await this.bodyOf(call, response)), transactionId, response.status)
@@ -186,7 +208,7 @@ export class RelayConnection implements GatewayConnection {
   private async bodyOf({ method, transactionId }: RelayCall, response: Response): Promise<Uint8Array> {
     let [chunks, length] = [[] as Uint8Array[], 0]
     try {
-      for await (const chunk of chunksOf(response)) {
+      for await (const chunk of chunksOf(response.body)) {
         length += chunk.length
         if (length > MAX_RESPONSE_BYTES) throw new Error('its response is too large')
         // A call can have only so many arguments.
@@ -239,10 +261,10 @@ function eventOf(
 }
 
 /** Yields the server-sent events of a response, which are separated by empty lines. */
-async function* messagesOf(response: Response): AsyncGenerator<string> {
+async function* messagesOf(body: Response['body']): AsyncGenerator<string> {
   const decoder = new TextDecoder()
   let rest = ''
-  for await (const chunk of chunksOf(response)) {
+  for await (const chunk of chunksOf(body)) {
     const text = decoder.decode(chunk, { stream: true })
     rest += text
     if (rest.length > 2 * MAX_RESPONSE_BYTES) throw new Error('an event is too large')
@@ -254,7 +276,7 @@ async function* messagesOf(response: Response): AsyncGenerator<string> {
 }
 
 /** Safari cannot iterate over a stream. */
-async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array> {
+async function* chunksOf(body: Response['body']): AsyncGenerator<Uint8Array> {
   if (body === null) return
   const reader = body.getReader()
   try {

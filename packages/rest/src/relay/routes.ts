@@ -16,17 +16,26 @@ import {
   SubmitRequest,
 } from '@heddle/api/model'
 import { anonymous, FairPool } from '@heddle/api/utilities'
-import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA, seenIn, traceparentIn } from '@heddle/client/protocol'
+import {
+  checkSubmittable,
+  DEFAULT_TIMEOUTS,
+  EXACT_ERROR_DATA,
+  PollRequest,
+  PollResponse,
+  seenIn,
+  traceparentIn,
+} from '@heddle/client/protocol'
 import { HeddleError, type PeerHost } from '@heddle/sdk'
 import { Cancellation } from '@heddle/sdk/host'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { overloaded, shareCapacity } from '../budgets.ts'
 import { RestError } from '../errors.ts'
-import { EventStreams } from '../event-streams.ts'
+import { EventStreams, sendStream } from '../event-streams.ts'
 import { MAX_CALL_ITEMS, MAX_STREAMS_PER_CALLER } from '../limits.ts'
 import { sendProblem } from '../problem.ts'
 import { onResponseEnd } from '../response-end.ts'
 import { keyOf, ownerOf, type RelayPolicy } from './policy.ts'
+import { PolledStreams } from './polled-streams.ts'
 
 /** Where a relay sends the requests. */
 export interface Upstream {
@@ -40,7 +49,7 @@ const LIMITS = { ...requestDecodeLimits, maxElements: MAX_CALL_ITEMS }
 /** No call takes longer than the longest of a client's default timeouts, by which it has usually left. */
 const MAX_CALL_MS = 1.1 * DEFAULT_TIMEOUTS.commitStatus
 
-type Request = FastifyRequest<{ Body: Uint8Array; Querystring: { readonly avoidConflicts?: string } }>
+type Request = FastifyRequest<{ Body: Uint8Array; Querystring: { readonly avoidConflicts?: string; readonly poll?: string } }>
 
 /** Adds the relay's routes to a Fastify scope of their own. */
 export function relayRoutes(
@@ -129,7 +138,10 @@ export function relayRoutes(
     }
   })
 
-  app.post('/events', async ({ body, ip }: Request, reply) => {
+  const polled = new PolledStreams()
+  unary('poll', async ({ body }) => PollResponse.encode(polled.poll(PollRequest.decode(body, LIMITS))))
+
+  app.post('/events', async ({ body, ip, query }: Request, reply) => {
     const { request, signature } = SignedChaincodeEventsRequest.decode(body, LIMITS)
     const {
       channelId: channel,
@@ -150,7 +162,7 @@ export function relayRoutes(
       seen: seenIn(body),
       sign: async () => signature,
     }
-    const read: Parameters<EventStreams['open']>[2] = async function* (signal, reached) {
+    const read: Parameters<EventStreams['open']>[1] = async function* (signal, reached) {
       const events = connection.chaincodeEvents({ ...call, onProgress: (next, hash) => reached(`${next}`, hash) }, signal)
       for await (const { payload, ...event } of events)
         yield [
@@ -158,7 +170,8 @@ export function relayRoutes(
           () => ({ ...event, payload: Buffer.from(payload).toString('base64') }),
         ]
     }
-    return streams.open(person, reply, read, { startsWithId: false })
+    const stream = streams.open(person, read, { startsWithId: false })
+    return query.poll === undefined ? sendStream(reply, stream) : reply.code(201).type('text/plain').send(polled.add(stream))
   })
 }
 

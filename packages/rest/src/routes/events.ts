@@ -3,7 +3,7 @@ import { formatPosition } from '@heddle/client/protocol'
 import { blockSummary, type LedgerInspector } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
-import { EventStreams } from '../event-streams.ts'
+import { EventStreams, sendStream } from '../event-streams.ts'
 import { CHAINCODE, CHANNEL, count, object, route, strict, text } from '../schemas.ts'
 import { resultView } from './calls.ts'
 
@@ -40,12 +40,13 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
       const { channel } = request.params
       const inspector = caller.inspect(channel, 'event/Block')
       const client = caller.gateway().channel(channel)
-      return streams.open(caller, reply, async function* (signal, reached) {
+      const stream = streams.open(caller, async function* (signal, reached) {
         const start = await startOf(request, inspector)
         reached(start)
         for await (const block of client.blockEvents({ after: start, signal }))
           yield [positionAfter(block), () => blockSummary(block)]
       })
+      return sendStream(reply, stream)
     },
   )
 
@@ -57,12 +58,13 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
       const { channel, chaincode } = request.params
       const inspector = caller.inspect(channel, 'gateway/ChaincodeEvents')
       const client = caller.gateway().channel(channel)
-      return streams.open(caller, reply, async function* (signal, reached) {
+      const stream = streams.open(caller, async function* (signal, reached) {
         const start = await startOf(request, inspector)
         reached(start)
         for await (const { payload, position: _, ...event } of client.chaincodeEvents(chaincode, { after: start, signal }))
           yield [`${event.blockNumber}:${event.transactionId}`, () => ({ ...event, payload: resultView(payload) })]
       })
+      return sendStream(reply, stream)
     },
   )
 }
