@@ -26,10 +26,8 @@ const SERVICE = 'docs/plugins/service.md'
 const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
 const CONTRACT = 'docs/guides/write-a-contract.md'
 const HOT_KEYS = 'docs/guides/handle-hot-keys.md'
-const DEBUG = 'docs/guides/debug-a-transaction.md'
 const CONNECT = 'docs/guides/connect-an-application.md'
 const HTTP = 'docs/guides/serve-over-http.md'
-const BROWSER = 'docs/guides/sign-in-the-browser.md'
 const RECEIPTS = 'docs/guides/verify-a-receipt.md'
 const RUNTIMES = 'docs/guides/chaincode-runtimes.md'
 const FOUNDING = 'docs/reference/founding.md'
@@ -61,17 +59,15 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [GOVERN]: ['sign-in-turn.ts'],
   [SNAPSHOTS]: ['network.yaml', 'join-by-snapshot.ts'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
-  [TEST_CHAINCODE]: ['rent.ts', 'rent.test.ts', 'invalid.ts', 'invariant.ts'],
+  [TEST_CHAINCODE]: ['rent.ts', 'rent.test.ts', 'invalid.ts', 'invariant.ts', 'trace.ts', 'replay.ts'],
   [CONTRACT]: ['custody.ts', 'call.ts', 'auctions.ts', 'search.ts', 'src/start.ts'],
   'docs/guides/call-other-contracts.md': ['cash.ts', 'trades.ts', 'settle.ts'],
   'docs/guides/change-a-contract.md': ['first.ts', 'refused.ts', 'upgrade.ts', 'move.ts'],
   'docs/guides/copy-into-sql.md': ['mirror.ts'],
   'docs/guides/require-two-parties.md': ['deal.ts'],
   [HOT_KEYS]: ['visits.ts', 'hot-key.ts', 'count.ts'],
-  [DEBUG]: ['trace.ts', 'replay.ts'],
   [CONNECT]: ['app.ts', 'targets.ts', 'listen.ts', 'once.ts', 'past.ts', 'two-peers.ts'],
-  [HTTP]: ['network.yaml', 'production.yaml', 'mount.ts'],
-  [BROWSER]: ['page.ts', 'backend.ts'],
+  [HTTP]: ['network.yaml', 'production.yaml', 'mount.ts', 'page.ts', 'backend.ts'],
   [RECEIPTS]: ['receipt.ts'],
   [RUNTIMES]: ['network.yaml', 'separate-user.yaml', 'sandboxed.ts', 'sandbox.yaml'],
   'docs/reference/client.md': ['nginx.conf', 'sign-offline.ts'],
@@ -143,7 +139,7 @@ describe('snippets', () => {
     [RECOVER, 'restore-a-peer.ts'],
     [GOVERN, 'sign-in-turn.ts'],
     [FOUNDING, 'found.ts'],
-    [BROWSER, 'backend.ts'],
+    [HTTP, 'backend.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {
     const [, promised] = /It prints `([^`]+)`/.exec(read(page).split(`\`\`\`ts ${name}\n`)[1]!)!

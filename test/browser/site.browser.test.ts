@@ -106,7 +106,7 @@ it.each([{ width: 1280, height: 720 }, PHONE])('shows the whole example on the f
 /** Queries as readers type them, with the page or section that answers each. */
 const ANSWERS = {
   'schema migration': 'guides/change-a-contract.html',
-  'sign in browser': 'guides/sign-in-the-browser.html',
+  'sign in browser': 'guides/serve-over-http.html#sign-in-the-browser',
   'sync to SQL database': 'guides/copy-into-sql.html',
   'proof of a transaction': 'guides/verify-a-receipt.html',
   history: 'guides/query-the-state.html#read-the-history-of-a-record',
@@ -127,7 +127,7 @@ const ANSWERS = {
   'docker compose': 'guides/run-in-containers.html',
   k8s: 'guides/run-on-kubernetes.html',
   'listening to events': 'tutorials/application/5-listen-for-events.html',
-  'why did my transaction fail': 'guides/debug-a-transaction.html',
+  'why did my transaction fail': 'guides/test-chaincode.html#debug-a-failed-transaction',
   'migrate from Fabric': 'guides/adopt-from-fabric.html',
   'disk full': 'guides/monitor-a-network.html#watch-disk-space',
   certifcate: 'guides/manage-certificates.html',
