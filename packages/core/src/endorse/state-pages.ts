@@ -24,6 +24,8 @@ const DEFAULT_PAGE_ENTRIES = 100
 const MAX_PAGE_ENTRIES = 1_000
 const MAX_PAGE_BYTES = 4 << 20
 const MAX_SCANNED_ENTRIES = 10_000
+/** The entries to ask a store for at once. It returns fewer if they are large. */
+const BATCH_ENTRIES = 256
 
 /**
  * Returns a page of the entries whose keys begin with `prefix`, in key order and including composite keys. It applies no
@@ -48,8 +50,8 @@ export async function listState(
   const next = bookmark ? `${Buffer.from(bookmark, 'base64url')}\0` : prefix
   const iterator = state.range(namespace, compareUtf8(next, prefix) > 0 ? next : prefix, '')
   try {
-    if (parts) return await scanPage(entriesOf(iterator, prefix), parts.trim().split(/\s+/), size)
-    const { items: entries, isLast } = await fillPage(entriesOf(iterator, prefix), size)
+    if (parts) return await scanPage(batchesOf(iterator, prefix, MAX_SCANNED_ENTRIES), parts.trim().split(/\s+/), size)
+    const { items: entries, isLast } = await fillPage(batchesOf(iterator, prefix, size), size)
     return { entries, bookmark: isLast ? undefined : bookmarkAfter(entries.at(-1)!) }
   } finally {
     await iterator.close()
@@ -72,7 +74,7 @@ export async function queryState(
   const size = pageSize(limit)
   const iterator = state.query(namespace, query, { size, bookmark })
   try {
-    const { items: entries, isLast } = await fillPage(entriesOf(iterator, ''), size)
+    const { items: entries, isLast } = await fillPage(resultsOf(iterator), size)
     const next = isLast ? undefined : await iterator.bookmark?.()
     return { entries, bookmark: next || undefined, statistics: await iterator.statistics?.() }
   } finally {
@@ -94,7 +96,7 @@ export async function historyPage(
   if (bookmark && position === undefined)
     throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'the bookmark is not from a page of a history')
   const after = position && { blockNumber: Number(position[1]), txNumber: Number(position[2]) }
-  const { items: changes, isLast } = await fillPage(history({ after, oldestFirst }), pageSize(limit))
+  const { items: changes, isLast } = await fillPage(singly(history({ after, oldestFirst })), pageSize(limit))
   const last = isLast ? undefined : changes.at(-1)!.version
   return { changes, bookmark: last && `${last.blockNumber}.${last.txNumber}` }
 }
@@ -106,29 +108,35 @@ function pageSize(limit = DEFAULT_PAGE_ENTRIES): number {
 
 /** Takes items until the page is full. `isLast` is true if the source ended first. */
 async function fillPage<T extends { readonly value: Uint8Array }>(
-  source: AsyncIterable<T>,
+  source: AsyncIterable<readonly T[]>,
   size: number,
 ): Promise<{ readonly items: readonly T[]; readonly isLast: boolean }> {
   const items: T[] = []
   let bytes = 0
-  for await (const item of source) {
-    bytes += item.value.length
-    if (items.push(item) === size || bytes > MAX_PAGE_BYTES) return { items, isLast: false }
-  }
+  for await (const batch of source)
+    for (const item of batch) {
+      bytes += item.value.length
+      if (items.push(item) === size || bytes > MAX_PAGE_BYTES) return { items, isLast: false }
+    }
   return { items, isLast: true }
 }
 
-async function scanPage(source: AsyncIterable<KeyedValue>, words: readonly string[], size: number): Promise<StatePage> {
+async function scanPage(
+  source: AsyncIterable<readonly KeyedValue[]>,
+  words: readonly string[],
+  size: number,
+): Promise<StatePage> {
   const entries: KeyedValue[] = []
   const statistics = { index: undefined, examined: 0 }
   let bytes = 0
-  for await (const entry of source) {
-    const { key, value } = entry
-    if (hasParts(key, words)) entries.push(entry)
-    bytes += key.length * words.length + value.length
-    if (++statistics.examined === MAX_SCANNED_ENTRIES || entries.length === size || bytes > MAX_PAGE_BYTES)
-      return { entries, bookmark: bookmarkAfter(entry), statistics }
-  }
+  for await (const batch of source)
+    for (const entry of batch) {
+      const { key, value } = entry
+      if (hasParts(key, words)) entries.push(entry)
+      bytes += key.length * words.length + value.length
+      if (++statistics.examined === MAX_SCANNED_ENTRIES || entries.length === size || bytes > MAX_PAGE_BYTES)
+        return { entries, bookmark: bookmarkAfter(entry), statistics }
+    }
   return { entries, bookmark: undefined, statistics }
 }
 
@@ -139,7 +147,23 @@ export function hasParts(key: string, words: readonly string[]): boolean {
 
 const bookmarkAfter = ({ key }: KeyedValue): string => Buffer.from(key).toString('base64url')
 
-/** Reads no entry ahead, because the bookmark of a query follows the last entry that was read. */
-async function* entriesOf(iterator: StateIterator, prefix: string): AsyncGenerator<KeyedValue> {
-  for (let [entry] = await iterator.next(1); entry?.key.startsWith(prefix); [entry] = await iterator.next(1)) yield entry
+/** Yields at most `limit` entries, as long as their keys have a prefix. */
+async function* batchesOf(iterator: StateIterator, prefix: string, limit: number): AsyncGenerator<readonly KeyedValue[]> {
+  for (let left = limit; left > 0; ) {
+    const batch = await iterator.next(Math.min(left, BATCH_ENTRIES))
+    const end = batch.findIndex(({ key }) => !key.startsWith(prefix))
+    yield end === -1 ? batch : batch.slice(0, end)
+    if (end !== -1 || batch.length === 0) return
+    left -= batch.length
+  }
+}
+
+/** Yields each item as a batch of its own, and so reads nothing beyond a page. */
+async function* singly<T>(items: AsyncIterable<T>): AsyncGenerator<readonly T[]> {
+  for await (const item of items) yield [item]
+}
+
+/** Reads no result ahead, because the bookmark of a query follows the last one that was read. */
+async function* resultsOf(iterator: StateIterator): AsyncGenerator<readonly KeyedValue[]> {
+  for (let batch = await iterator.next(1); batch.length > 0; batch = await iterator.next(1)) yield batch
 }

@@ -14,7 +14,7 @@ export const stateSupport: StateSupport = {
   applyNamedIndex,
   async unindexedFields(text, definitions) {
     // Many networks never run a rich query.
-    const [{ parseQuery }, { planQuery }, { OrderedIndex }] = await Promise.all([
+    const [{ parseQuery }, { planAlternatives, planQuery }, { OrderedIndex }] = await Promise.all([
       import('./rich-query/parse-query.ts'),
       import('./rich-query/index-plan.ts'),
       import('./rich-query/ordered-index.ts'),
@@ -22,6 +22,8 @@ export const stateSupport: StateSupport = {
     const query = parseQuery(text)
     for (const each of definitions) if (!ordered.has(each)) ordered.set(each, new OrderedIndex(each))
     const indexes = definitions.map((each) => ordered.get(each)!)
-    return planQuery(indexes, query) === undefined ? query.conditions.map(({ field }) => field) : undefined
+    return (planQuery(indexes, query) ?? planAlternatives(indexes, query)) === undefined
+      ? query.conditions.map(({ field }) => field)
+      : undefined
   },
 }

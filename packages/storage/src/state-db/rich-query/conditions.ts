@@ -26,15 +26,7 @@ export function conditionsOf(selector: Json, sort: readonly FieldPath[], meter: 
     if (path.length === 0) return
     const field = formatField(path)
     if (field.length > MAX_STORE_CONDITION_CHARS || (conditions.size === MAX_STORE_CONDITIONS && !conditions.has(field))) return
-    let condition = conditions.get(field) ?? { field, path }
-    conditions.set(field, condition)
-    if (!/^\$(eq|[gl]te?)$/.test(operator) || JSON.stringify(bound).length > MAX_STORE_CONDITION_CHARS) return
-    const { lower, upper } = condition
-    if (/^\$(eq|gte?)$/.test(operator) && (lower === undefined || meter.compare(bound, lower) > 0))
-      condition = { ...condition, lower: bound, excludesLower: operator === '$gt' }
-    if (/^\$(eq|lte?)$/.test(operator) && (upper === undefined || meter.compare(bound, upper) < 0))
-      condition = { ...condition, upper: bound, excludesUpper: operator === '$lt' }
-    conditions.set(field, condition)
+    conditions.set(field, narrowed(conditions.get(field) ?? { field, path }, operator, bound, meter))
   }
 
   function visit(part: Json, path: FieldPath): void {
@@ -50,4 +42,16 @@ export function conditionsOf(selector: Json, sort: readonly FieldPath[], meter: 
   visit(selector, [])
   for (const path of sort) add(path, '$exists', true)
   return [...conditions.values()]
+}
+
+/** Adds the bound of a comparison to a condition. Other operators, and bounds that are too long for a store, change nothing. */
+export function narrowed(original: FieldCondition, operator: string, bound: Json, meter: StepMeter): FieldCondition {
+  if (!/^\$(eq|[gl]te?)$/.test(operator) || JSON.stringify(bound).length > MAX_STORE_CONDITION_CHARS) return original
+  let condition = original
+  const { lower, upper } = original
+  if (/^\$(eq|gte?)$/.test(operator) && (lower === undefined || meter.compare(bound, lower) > 0))
+    condition = { ...condition, lower: bound, excludesLower: operator === '$gt' }
+  if (/^\$(eq|lte?)$/.test(operator) && (upper === undefined || meter.compare(bound, upper) < 0))
+    condition = { ...condition, upper: bound, excludesUpper: operator === '$lt' }
+  return condition
 }

@@ -1,3 +1,4 @@
+import { alternativesOf } from './alternatives.ts'
 import type { QueryPosition } from './bookmark.ts'
 import { compareJson } from './collation.ts'
 import type { FieldCondition } from './conditions.ts'
@@ -35,24 +36,42 @@ export interface IndexPlan {
   readonly tiesByKey: boolean
 }
 
-/**
- * Chooses an index whose first field the query requires. It prefers the one that `use_index` names, then more fixed
- * fields, then the query's order, then a bounded field.
- */
+/** Chooses an index whose first field the query requires, by the conditions that all results satisfy. */
 export function planQuery(indexes: readonly OrderedIndex[], query: JsonQuery): IndexPlan | undefined {
+  return bestPlan(indexes, query, query.conditions)
+}
+
+/** Chooses an index for each alternative of a query, such as each value of `$in`. Returns undefined if one of them has none. */
+export function planAlternatives(indexes: readonly OrderedIndex[], query: JsonQuery): IndexPlan[] | undefined {
+  if (indexes.length === 0) return undefined
+  const indexed = new Set(indexes.flatMap(({ fields }) => fields))
+  const plans = alternativesOf(query, indexed).map((conditions) => bestPlan(indexes, query, conditions))
+  return plans.every((plan) => plan !== undefined) ? plans : undefined
+}
+
+/**
+ * Prefers the index that `use_index` names, then more fixed fields, then the query's order, then a field that only this alternative
+ * fixes, since a field such as `docType` rarely narrows a search, and then a bounded field.
+ */
+function bestPlan(
+  indexes: readonly OrderedIndex[],
+  query: JsonQuery,
+  conditions: readonly FieldCondition[],
+): IndexPlan | undefined {
   const score = ({ index: { definition }, fixed, bounded, sorted, tiesByKey }: IndexPlan): number[] => [
     Number(isNamedBy(query.useIndex, definition)),
     fixed.length,
     Number(sorted !== undefined && sorted.length > 0),
+    Number(fixed.some(({ field }) => !isFixed(query.conditions.find((common) => common.field === field)))),
     Number(bounded?.lower !== undefined) + Number(bounded?.upper !== undefined),
     Number(tiesByKey),
   ]
-  return indexes.flatMap((index) => planFor(index, query) ?? []).sort((a, b) => compareJson(score(b), score(a)))[0]
+  return indexes.flatMap((index) => planFor(index, query, conditions) ?? []).sort((a, b) => compareJson(score(b), score(a)))[0]
 }
 
-function planFor(index: OrderedIndex, query: JsonQuery): IndexPlan | undefined {
-  const fields = index.paths.map(formatField)
-  const conditions = fields.map((name) => query.conditions.find(({ field }) => field === name))
+function planFor(index: OrderedIndex, query: JsonQuery, known: readonly FieldCondition[]): IndexPlan | undefined {
+  const { fields } = index
+  const conditions = fields.map((name) => known.find(({ field }) => field === name))
   // Values that are not JSON objects have an `_id` but are in no index.
   if (conditions[0] === undefined || fields[0] === '_id') return undefined
   const free = conditions.findIndex((condition) => !isFixed(condition))
@@ -74,7 +93,7 @@ function isFixed(condition: FieldCondition | undefined): boolean {
 }
 
 /** Returns the rows that can match, from the position `after` on if the index is in the query's order. */
-export function indexRange(plan: IndexPlan, { descending }: JsonQuery, after: QueryPosition | undefined): IndexRange {
+export function indexRange(plan: IndexPlan, { descending }: JsonQuery, after?: QueryPosition): IndexRange {
   const prefix = plan.fixed.flatMap(({ lower }) => sortKey(lower!).bytes)
   const startOf = (bytes: readonly number[]): Buffer => Buffer.from([...prefix, ...bytes])
   // A store may append the key to the entry. UTF-8 has no byte 0xff, so this also follows such rows.
@@ -95,4 +114,27 @@ export function indexRange(plan: IndexPlan, { descending }: JsonQuery, after: Qu
   if (descending && endOf(bytes).compare(to) < 0) to = endOf(bytes)
   if (!descending && startOf(bytes).compare(from) > 0) from = startOf(bytes)
   return { from, to, descending, after: isExact && plan.tiesByKey ? { entry: startOf(bytes), key: after.key } : undefined }
+}
+
+/** Returns the parts of `whole` that lie in any of the ranges, without overlaps and in the order of a scan. */
+export function partsOf(whole: IndexRange, ranges: readonly IndexRange[]): IndexRange[] {
+  const max = (a: Uint8Array, b: Uint8Array) => (Buffer.compare(a, b) > 0 ? a : b)
+  const min = (a: Uint8Array, b: Uint8Array) => (Buffer.compare(a, b) < 0 ? a : b)
+  const parts: { from: Uint8Array; to: Uint8Array }[] = []
+  for (const range of ranges.toSorted((a, b) => Buffer.compare(a.from, b.from))) {
+    const [from, to, last] = [max(range.from, whole.from), min(range.to, whole.to), parts.at(-1)]
+    if (Buffer.compare(from, to) >= 0) continue
+    if (last !== undefined && Buffer.compare(from, last.to) <= 0) last.to = max(last.to, to)
+    else parts.push({ from, to })
+  }
+  const { descending, after } = whole
+  return (descending ? parts.reverse() : parts).map((part) => ({
+    ...part,
+    descending,
+    after: after && contains(part, after.entry) ? after : undefined,
+  }))
+}
+
+export function contains({ from, to }: Pick<IndexRange, 'from' | 'to'>, entry: Uint8Array): boolean {
+  return Buffer.compare(from, entry) <= 0 && Buffer.compare(entry, to) < 0
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { IndexDefinition } from '@heddle/api/state-db'
-import { type FieldPath, fieldAt, isPresent, parseField } from './field-path.ts'
+import { type FieldPath, fieldAt, formatField, isPresent, parseField } from './field-path.ts'
 import type { JsonObject } from './json.ts'
 import { MISSING_KEY, sortKey } from './sort-key.ts'
 
@@ -13,6 +13,8 @@ const ENCODING_VERSION = 1
 export class OrderedIndex {
   readonly definition: IndexDefinition
   readonly paths: readonly FieldPath[]
+  /** The dotted names of the paths. */
+  readonly fields: readonly string[]
   /**
    * 16 hex digits that identify the entries: indexes with the same ID have the same entries. It changes with the version
    * of Node's ICU library, so a store must rebuild an index whose ID is not the stored one.
@@ -22,6 +24,7 @@ export class OrderedIndex {
   constructor(definition: IndexDefinition) {
     this.definition = definition
     this.paths = definition.fields.slice(0, MAX_FIELDS).map(parseField)
+    this.fields = this.paths.map(formatField)
     const identity = JSON.stringify([ENCODING_VERSION, process.versions.icu, this.paths])
     this.id = createHash('sha256').update(identity).digest('hex').slice(0, 16)
   }

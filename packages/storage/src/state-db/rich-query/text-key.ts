@@ -45,7 +45,7 @@ const [BELOW, EQUAL, ABOVE] = [0, 1, 2]
 const MAX_LETTER_BYTES = 180
 
 /** The collation gives U+FFFF the highest primary weight. */
-const LAST = '\uffff'
+export const LAST = '\uffff'
 /** Marks, Thai and Lao vowels that precede their consonant, and the middle dot form contractions. */
 const NOT_A_LETTER = /[\p{M}\p{Logical_Order_Exception}\p{Cn}\p{Co}\p{Cs}\u00b7\u0387]/u
 
@@ -83,9 +83,10 @@ function alphabet(size: number): Alphabet {
 }
 
 export function textKey(original: string): SortKey {
-  const isAscii = /^\p{ASCII}*$/u.test(original)
+  // The end of a prefix's range needs no other letters either.
+  const isAscii = /^\p{ASCII}*(?:[ -~]\uffff)?$/u.test(original)
   // The collation ignores control characters other than white space.
-  const text = isAscii ? original.replace(/[^\t-\r -~]/g, '') : collated(original)
+  const text = isAscii ? original.replace(/[^\t-\r -~\uffff]/g, '') : collated(original)
   // The larger alphabet takes a fraction of a second to compute.
   if (isAscii) ascii ??= alphabet(0x80)
   else unicode ??= alphabet(0x10000)
