@@ -26,7 +26,7 @@ export default {
       entry: [
         'bench/*/*.bench.ts',
         'bench/*/ordering.ts',
-        'bench/chaincode/transfer/*.{cjs,mjs}',
+        'bench/breadth/{project,rows}/*',
         'bench/gateway/smallbank/start.mjs',
         'charts/heddle/files/rollout.mjs',
         'scripts/{create,nightly,stage-release,*-docs}.ts',

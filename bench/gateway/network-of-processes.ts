@@ -50,6 +50,8 @@ export interface ProcessLayout {
   readonly batched?: boolean
   /** The names of the clients of Org1 besides `client`. Default: none. */
   readonly clients?: readonly string[]
+  /** Replaces keys of the network's file. Default: none. */
+  readonly config?: object
   /** Options of Node.js for the nodes. Default: none. */
   readonly nodeOptions?: readonly string[]
 }
@@ -99,6 +101,7 @@ export class NetworkOfProcesses {
         nodes: Object.fromEntries(names.map((name, i) => [name, { ...addressOf(i), operations: metricsPorts[i] }])),
         services: Object.fromEntries(names.map((name) => [name, `${HOST}:${servicePort(name)}`])),
         log: { level: 'error' },
+        ...layout.config,
       }),
     )
     const cli = join(checkout, CLI)

@@ -1,9 +1,9 @@
-// Serves the chaincode to any number of peers. The arguments are its package ID and its address.
+// Serves the chaincode to any number of peers. The arguments are its package ID, its address, and optionally another module with its functions.
 import shim from 'fabric-shim'
-import { records } from './records.ts'
 
 const { Shim } = shim
-const [ccid = '', address = ''] = process.argv.slice(2)
+const [ccid = '', address = '', module = './records.ts'] = process.argv.slice(2)
+const { records }: typeof import('./records.ts') = await import(module)
 const chaincode: shim.ChaincodeInterface = {
   Init: async () => Shim.success(),
   Invoke(stub) {

@@ -11,6 +11,10 @@ export interface Shape {
   /** Whether the orderers talk to each other on ports of their own. */
   readonly clusterPorts?: boolean
   readonly batchSize?: number
+  /** Whether Org1 has only one peer. */
+  readonly isSmall?: boolean
+  /** The module that exports the chaincode's functions as `records`. Default: records.ts. */
+  readonly chaincode?: string
   /** Whether the CAs, the nodes and User1 have Ed25519 keys, also for TLS. cryptogen gives an administrator P-256 in any case. */
   readonly ed25519?: boolean
 }
@@ -46,7 +50,7 @@ export class Layout {
       const keys = join(this.folderOf(organization), `${role}s`, `${name}.example.com`)
       return { name, role, organization, port, address: at(port), keys, home: join(root, name) }
     }
-    this.peers = [node('peer', 0, 'Org1'), node('peer', 1, 'Org1'), node('peer', 0, 'Org2')]
+    this.peers = [node('peer', 0, 'Org1'), ...(shape.isSmall ? [] : [node('peer', 1, 'Org1')]), node('peer', 0, 'Org2')]
     this.orderers = Array.from({ length: shape.orderers }, (_, index) => node('orderer', index, 'Orderer'))
   }
 

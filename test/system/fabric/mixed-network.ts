@@ -62,6 +62,7 @@ export class MixedNetwork extends Layout {
 
   async startChaincode(): Promise<void> {
     const server = [process.execPath, join(import.meta.dirname, 'chaincode-server.ts'), this.packageId, at(this.sparePort - 1)]
+    if (this.shape.chaincode !== undefined) server.push(this.shape.chaincode)
     await this.processes.serve('chaincode', server, { env: { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' } }, /^listening$/)
   }
 
@@ -78,6 +79,10 @@ export class MixedNetwork extends Layout {
       name,
       ...this.ofFabric(role === 'peer' ? 'peer node start' : 'orderer', { FABRIC_CFG_PATH: home, ...env }),
     )
+  }
+
+  pidOf(name: string): number {
+    return this.processes.servers.get(name)!.pid!
   }
 
   /** Kills nodes of either kind. */

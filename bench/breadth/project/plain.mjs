@@ -1,0 +1,4 @@
+import { defineChaincode } from '@heddle/sdk'
+import { records } from './functions.mjs'
+
+export default defineChaincode(records)

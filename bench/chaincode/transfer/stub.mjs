@@ -1,4 +1,0 @@
-import { defineChaincode } from '@heddle/sdk'
-import transfer from './transfer.cjs'
-
-export default defineChaincode({ transfer })
