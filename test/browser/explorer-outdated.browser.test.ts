@@ -259,6 +259,8 @@ describe('the call form', () => {
     await page.route('**/submit/*', (route) => route.fetch().then(() => route.abort()), { times: 1 })
     await page.getByRole('button', { name: 'Submit' }).click()
     await seeText(page, 'The outcome is unknown')
+    await page.getByRole('button', { name: 'Evaluate' }).click()
+    await seeText(page, 'nothing was saved')
     await checkWidths(page, 'call-unknown')
     await page.getByRole('button', { name: 'Send it again' }).click()
     await section(page, 'Outcome').getByText('VALID').waitFor()
@@ -266,7 +268,38 @@ describe('the call form', () => {
   })
 })
 
+describe('a page', () => {
+  it('says that five digits are too few for an ID', async () => {
+    await seeText(await open('/search?q=645ed'), 'only from six digits on')
+  })
+
+  it('counts transactions only since the server has started', async () => {
+    await using explorer = await serve(network)
+    await seeText(await openWindow(explorer.url), /^0 in the last (second|\d\d? seconds)$/)
+  })
+
+  it('names the record of an index entry, an unknown chaincode and an unknown user', async () => {
+    const { transactionId } = await (await client().submitAsync.put({ id: 'größe', cents: 1 })).getStatus()
+    await seeText(await open(`/transactions/${transactionId}`), 'an index entry of lots › größe')
+    const expectedErrors = /40[14]/
+    await seeText(await open('/chaincodes/nope/state/value?key=x', { expectedErrors }), 'has no chaincode of this name')
+    const page = await open('?as=Nobody/x', { expectedErrors })
+    await seeText(page, 'has no user Nobody/x')
+    await checkWidths(page, 'unknown-user')
+    await page.getByRole('button', { name: 'Continue as the administrator' }).click()
+    await seeText(page, 'Latest blocks')
+  })
+})
+
 describe('a timeline', () => {
+  it('shows a refused transaction, which a search finds', async () => {
+    const proposal = client().newProposal.bid('absent')
+    await expect(proposal.endorse()).rejects.toThrow('NotFound')
+    const page = await open(`/search?q=${proposal.getTransactionId()}`, { expectedErrors: /404/ })
+    await section(page, 'Timeline').getByText('REFUSED').first().waitFor()
+    await checkWidths(page, 'timeline-refused')
+  })
+
   it('shows the steps on each node, names a node that does not answer, and says when the steps are forgotten', async () => {
     await using own = await createNetwork({ organizations: ['Org1', 'Org2'], chaincodes: { shop: { chaincode: shop } } })
     await using explorer = await serve(own)

@@ -124,6 +124,8 @@ describe('the letter of credit in the browser', () => {
 
     await link(other, 'LC-2041').click()
     await commit(importer, 'Issue the letter', 'issue')
+    await importer.getByLabel('New amount').pressSequentially('12,50')
+    expect(await importer.getByLabel('New amount').evaluate((input) => input.matches(':invalid'))).toBe(true)
     await importer.getByLabel('New amount').fill('179000.10')
     await commit(importer, 'Amend the amount', 'amend')
     await seeText(importer, 'USD 179,000.10')
@@ -291,7 +293,7 @@ describe('the letter of credit in the browser', () => {
     await act('importer-bank', 'apply', { ...APPLICATION, amount: 1e13, id: 'LC-2047' })
     const page = await openWindow(`${url}/importer-bank/letter?id=LC-2047`, { expectedErrors: /status of 404/ })
     await press(page, 'Issue the letter')
-    await seeText(page, /has USD [\d,.]+ available, and letter LC-2047 needs USD 100,000,000,000.00 more/)
+    await seeText(page, /has USD [\d,.]+ available, and letter LC-2047 needs USD 99,99[\d,.]+ more than that/)
     await commit(page, 'Withdraw the application', 'withdraw')
     await seeText(page, 'This letter is closed')
     await checkPage(page, 'letter-withdrawn')

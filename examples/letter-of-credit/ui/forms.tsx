@@ -6,7 +6,6 @@ import {
   CURRENCY,
   ID_PATTERN,
   type LetterView,
-  MAX_AMOUNT,
   MAX_TEXT_LENGTH,
   ROLES,
   type Role,
@@ -169,8 +168,14 @@ function Line(props: TextInput.Props) {
 }
 
 function Amount({ label }: { readonly label: string }) {
-  const range = { min: 0.01, max: MAX_AMOUNT / 100, step: 0.01 }
-  return <Line name="amount" type="number" label={`${label} in ${CURRENCY}`} description="Private to the banks" {...range} />
+  // A field of the type `number` would drop the comma of 12,50 without a word.
+  const format = {
+    pattern: '(?!0*\\.?0*$)\\d{1,12}(\\.\\d{1,2})?',
+    title: 'Digits, with a point before the cents, as in 1250.50',
+  }
+  return (
+    <Line name="amount" inputMode="decimal" label={`${label} in ${CURRENCY}`} description="Private to the banks" {...format} />
+  )
 }
 
 function Documents({ label, all, checked }: { readonly label: string } & Readonly<Record<'all' | 'checked', readonly string[]>>) {

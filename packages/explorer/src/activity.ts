@@ -9,6 +9,8 @@ export interface Activity {
 }
 
 interface Count {
+  /** The second in which the count began. */
+  readonly since: number
   readonly seconds: readonly Activity[]
   unsubscribe(): void
 }
@@ -29,16 +31,18 @@ export class ActivityMeter {
     this.watch(peers)
   }
 
-  /** Returns each second of the window, oldest first. The last one is not complete yet. */
+  /** Returns each second of the window that was counted, oldest first. The last one is not complete yet. */
   of(peer: PeerHost, channel: string): readonly Activity[] {
     this.watch(this.peers)
     const ledger = peer.channels.get(channel)
-    const counted = new Map((ledger && this.counts.get(ledger))?.seconds.map((each) => [each.time, each]))
+    const count = ledger && this.counts.get(ledger)
+    if (count === undefined) return []
+    const counted = new Map(count.seconds.map((each) => [each.time, each]))
     const now = currentSecond(peer)
     return Array.from({ length: WINDOW_SECONDS }, (_, index) => {
       const time = now - (WINDOW_SECONDS - 1 - index) * SECOND_MS
       return counted.get(time) ?? { time, valid: 0, invalid: 0 }
-    })
+    }).filter(({ time }) => time >= count.since)
   }
 
   stop(): void {
@@ -64,7 +68,7 @@ export class ActivityMeter {
       const second = seconds.at(-1)!
       for (const { code } of transactions) second[code === 0 ? 'valid' : 'invalid']++
     })
-    return { seconds, unsubscribe }
+    return { since: currentSecond(peer), seconds, unsubscribe }
   }
 }
 

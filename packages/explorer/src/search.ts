@@ -53,12 +53,19 @@ export async function search(caller: Caller, channel: string, text: string, befo
   const { ledger } = inspector
   const id = ID.exec(text)?.[1]?.toLowerCase()
   const result: SearchResult = { matches: before === undefined ? await lookUp(ledger, text, id) : [], unfinished: [], gaps: [] }
+  if (id?.length === 64 && before === undefined && result.matches.length === 0) {
+    // A refused or waiting transaction is in no block.
+    const timeline = await caller.peer?.timeline(channel, id, { mspId: caller.identity?.mspId ?? '' })
+    if (timeline?.steps.length) result.matches.push({ kind: 'transaction', transactionId: id })
+  }
   const spellings = [...new Set([text, text.replace(/\S+/g, (word) => keyPart(bigintIn(word)) ?? word)])]
   const keys = caller.mayReadState() ? { prefix: text, parts: spellings } : undefined
   const isWholeId = id?.length === 64 && result.matches.length > 0
   if (keys === undefined)
     result.gaps.push(`Keys were not searched, because only administrators of ${caller.peer?.mspId} may see them.`)
   else if (before === undefined) await searchState(caller, inspector, text, spellings, result)
+  if (/^(?:0x)?[0-9a-f]{1,5}$/i.test(text) && result.matches.length === 0)
+    result.gaps.push('The start of a hash or an ID is found only from six digits on.')
   if (isWholeId || (id ?? keys) === undefined) return result
 
   const found = await inspector.search({ before, idPrefix: id, deleted: keys })

@@ -37,7 +37,8 @@ const PAGES = [
 
 export function App() {
   const session = useSession()
-  if (session.error instanceof ApiError && session.error.problem.status === 401) return <SignIn />
+  if (session.error instanceof ApiError && session.error.problem.status === 401)
+    return session.error.message.startsWith('the network has no user') ? <UnknownUser /> : <SignIn />
   return (
     <Loaded query={session}>
       {() => (
@@ -75,10 +76,22 @@ function FirstChannel() {
   )
 }
 
+/** A link, or an earlier development network, may have chosen a user that does not exist. */
+function UnknownUser() {
+  return (
+    <Center component="main" mih="100vh" p="md">
+      <Stack align="center">
+        <Title order={1} size="h3" style={{ overflowWrap: 'anywhere' }}>
+          The network has no user {decodeURI(credential('user') ?? '')}
+        </Title>
+        <Button onClick={() => setCredential('user', null)}>Continue as the administrator</Button>
+      </Stack>
+    </Center>
+  )
+}
+
 function SignIn() {
   const signIn = (form: FormData) => {
-    // A user that was chosen on an earlier development network may be gone.
-    setCredential('user', null)
     setCredential('token', encodeURI(String(form.get('token')).trim()) || null)
   }
   return (

@@ -25,6 +25,10 @@ export class EventStreams {
     this.report = report
   }
 
+  isAtLimit({ tenant }: Payer): boolean {
+    return this.slots.usedByIdentity(tenant) >= MAX_STREAMS_PER_CALLER
+  }
+
   /** @param read calls `reached` with the positions that no event has, from which a consumer can resume too */
   open(
     caller: Payer,
@@ -32,7 +36,7 @@ export class EventStreams {
     { startsWithId = true } = {},
   ): Readable {
     const { tenant } = caller
-    const slot = this.slots.usedByIdentity(tenant) < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
+    const slot = this.isAtLimit(caller) ? undefined : this.slots.take(tenant)
     if (slot === undefined)
       throw overloaded(
         caller,
@@ -42,7 +46,10 @@ export class EventStreams {
     const ended = new AbortController()
     const body = new PassThrough()
     this.streams.add(ended)
-    body.once('close', () => ended.abort())
+    body.once('close', () => {
+      ended.abort()
+      slot.release()
+    })
     const reached = (id: string, hash?: Uint8Array) =>
       body.writableNeedDrain || body.write(`id: ${id}\n${hash ? `hash: ${Buffer.from(hash).toString('hex')}\n` : ''}\n`)
     // The first write sends the headers.

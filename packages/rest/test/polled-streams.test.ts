@@ -1,4 +1,4 @@
-// A page without Web Locks polls every stream, so a `location` is all that these tests need of a browser.
+// A page of another origin polls every stream, so a `location` is all that these tests need of a browser.
 import { PollRequest } from '@heddle/client/protocol'
 import { serveRelay } from '@heddle/rest'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
@@ -12,8 +12,7 @@ afterAll(() => setup[Symbol.asyncDispose]())
 
 /** Connects through a `fetch` that passes each poll to `onPoll`. */
 async function pollingPerson(name: string, onPoll: (url: URL, request: RequestInit) => Promise<Response> = fetch) {
-  vi.stubGlobal('location', { href: setup.url })
-  vi.stubGlobal('navigator', {})
+  vi.stubGlobal('location', new URL('https://app.example.com'))
   onTestFinished(() => void vi.unstubAllGlobals())
   const poll = vi.fn(onPoll)
   const send = (url: URL, request: RequestInit) => (url.pathname === '/poll' ? poll : fetch)(url, request)
@@ -83,4 +82,25 @@ it('frees the place of a listener that has ended, and reports an error of the st
   ).rejects.toMatchObject({
     code: 'EVENTS_WRONG_LEDGER',
   })
+})
+
+it('does not count the streams that were lost in an outage against the listeners that resume', async () => {
+  let isOffline = false
+  const outage = Promise.withResolvers<void>()
+  const { channel, contract } = await pollingPerson('eve', (url, request) => {
+    // The request that would close the lost streams fails too.
+    if (isOffline && PollRequest.decode(request.body as Uint8Array).close.length > 0) outage.resolve()
+    return isOffline ? Promise.reject(new Error('offline')) : fetch(url, request)
+  })
+  const started = Array.from({ length: 100 }, () => Promise.withResolvers<string>())
+  // Waiting for the relay's timeout of a minute would take some thirty attempts.
+  const onReconnecting = (_: unknown, attempt: number) => expect(attempt).toBeLessThan(15)
+  const listen = (onPosition: (position: string) => void) => channel.chaincodeEvents('counter', { onPosition, onReconnecting })
+  const keys = started.map(({ resolve }) => keysOf(listen(resolve), 1))
+  await Promise.all(started.map(({ promise }) => promise))
+  isOffline = true
+  await outage.promise
+  isOffline = false
+  await contract.submit('add', 'f', '1')
+  expect(await Promise.all(keys)).toEqual(Array(100).fill(['f']))
 })

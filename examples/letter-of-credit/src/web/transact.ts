@@ -83,8 +83,11 @@ function explainRefusal(contract: Letters, id: string, error: HeddleError): stri
   if (contract.isError(error, 'NotFound')) return refused(`there is no letter ${id}`)
   if (contract.isError(error, 'NotCovered')) {
     const { free, needed } = error.reason.data
-    return refused(`the importer’s bank has ${money(free)} available, and letter ${id} needs ${money(needed)} more`)
+    return refused(
+      `the importer’s bank has ${money(free)} available, and letter ${id} needs ${money(needed - free)} more than that`,
+    )
   }
   if (contract.isError(error) && typeof error.reason.data === 'string') return refused(error.reason.data)
-  return `Nothing was changed. ${error.message}`
+  if (error.duty === 'retry') return 'The network could not be reached, so nothing was changed. Try again.'
+  return `Nothing was changed, because ${error.message}.`
 }

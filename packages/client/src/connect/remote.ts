@@ -70,6 +70,11 @@ export async function connectToTarget(target: RemoteTarget, options: ConnectOpti
  */
 export async function connectionTo(target: RemoteTarget, options: ConnectOptions): Promise<GatewayConnection> {
   checkConnectOptions(options)
+  if (typeof target === 'object' && target !== null && 'openGateway' in target)
+    throw new ConnectError(
+      'CONNECT_BAD_ARGUMENT',
+      "a network or its file connects as one of its users; give a peer's address or a connection profile",
+    )
   const remote = (await loadPeers(await endpointsOf(target, options), options))('')
   for (const peer of remote.peers) checkTls(peer)
   return grpcConnection(remote, options)

@@ -45,7 +45,7 @@ function Conflict({ conflict }: { readonly conflict: ConflictView }) {
         Range: range && <Range range={range} />,
         'Version read':
           read === null ? 'none: the key did not exist' : read === undefined ? 'not recorded' : <Version at={read} />,
-        'Version now': winner.isDelete ? 'none: the key was deleted' : <Version at={winner} />,
+        'Version at commit': winner.isDelete ? 'none: the key was deleted' : <Version at={winner} />,
         Winner: (
           <To href={paths.position(winner)}>
             <Data>{winner.transactionId}</Data>

@@ -15,6 +15,18 @@ export function TimelineSection({ transactionId }: { readonly transactionId: str
   )
 }
 
+/** Shows the steps of a transaction that is in no block, because it was refused or is still on its way. */
+export function UncommittedTimeline({ transactionId }: { readonly transactionId: string }) {
+  const { timeline } =
+    useApi<{ timeline?: Timeline }>(`${usePaths().transaction(transactionId)}/timeline`, { every: 2_000 }).data ?? {}
+  if (timeline === undefined || timeline.steps.length === 0) return null
+  return (
+    <Section title="Timeline" aside={<Note>The transaction is in no block of this peer, but nodes have seen it.</Note>}>
+      <Waterfall timeline={timeline} />
+    </Section>
+  )
+}
+
 function Waterfall({ timeline: { steps, missing, silent } }: { readonly timeline: Timeline }) {
   const total = Math.max(...steps.map(({ start, duration }) => start + duration), 0.001)
   return (

@@ -73,10 +73,10 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
     ...declared,
     ...Array.from({ length: added }, (_, index) => `Argument ${declared.length + index + 1}`),
   ]
-  const call = useMutation({
-    mutationFn: ({ path, body, user, idempotencyKey }: Call) =>
-      request<Outcome>(path, { body, user, headers: idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey } }),
-  })
+  const mutationFn = ({ path, body, user, idempotencyKey }: Call) =>
+    request<Outcome>(path, { body, user, headers: idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey } })
+  const [submission, evaluation] = [useMutation({ mutationFn }), useMutation({ mutationFn })]
+  const call = evaluation.submittedAt > submission.submittedAt ? evaluation : submission
   // Not a form action, which would clear the fields.
   const send = (event: FormEvent<HTMLFormElement>) => {
     event.preventDefault()
@@ -93,7 +93,8 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
         (typeof each === 'string' ? form.get(`argument-${index}`) : readField(form, `argument-${index}`, each)) ?? [],
     )
     const verb = form.get('verb')
-    call.mutate({
+    const mutation = verb === 'submit' ? submission : evaluation
+    mutation.mutate({
       path: `${paths.chaincode(chaincode)}/${verb}/${encodeURIComponent(name)}`,
       body: { args, transient },
       user: String(form.get('user')),
@@ -166,7 +167,11 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
           </Group>
         </Stack>
       </Paper>
-      <div aria-live="polite">{(call.isSuccess || call.isError) && <CallOutcome call={call} />}</div>
+      <Stack aria-live="polite">
+        {/* An evaluation must not hide that a transaction may have been committed. */}
+        {call !== submission && isUnknown(submission.error) && <CallOutcome call={submission} title="Earlier transaction" />}
+        {(call.isSuccess || call.isError) && <CallOutcome call={call} title="Outcome" />}
+      </Stack>
     </>
   )
 }
@@ -176,15 +181,19 @@ function ignoreSecondClick(event: MouseEvent): void {
   if (event.detail > 1) event.preventDefault()
 }
 
-function CallOutcome({ call: { data, error, variables, mutate } }: { readonly call: UseMutationResult<Outcome, Error, Call> }) {
+function isUnknown(error: Error | null): boolean {
+  return error !== null && (!(error instanceof ApiError) || error.problem.duty === 'ask-status')
+}
+
+function CallOutcome({ call, title }: { readonly call: UseMutationResult<Outcome, Error, Call>; readonly title: string }) {
+  const { data, error, variables, mutate } = call
   const paths = usePaths()
   const problem = error instanceof ApiError ? error.problem : undefined
   const isTransaction = variables!.idempotencyKey !== undefined
-  const isUnknown = isTransaction && error !== null && (problem === undefined || problem.duty === 'ask-status')
-  const transactionId = data?.transactionId ?? (problem?.blockNumber ? problem.transactionId : undefined)
+  const transactionId = data?.transactionId ?? (isTransaction ? problem?.transactionId : undefined)
   return (
-    <Section title="Outcome" aside={data?.transactionId && <Status status="VALID" />}>
-      {isUnknown ? (
+    <Section title={title} aside={data?.transactionId && <Status status="VALID" />}>
+      {isTransaction && isUnknown(error) ? (
         <Alert className="bad" color="red" title="The outcome is unknown" style={{ overflowWrap: 'anywhere' }}>
           <Text size="sm" mb="xs">
             The transaction may have been committed ({problem?.detail ?? 'the response was lost'}). Sending this call again

@@ -41,6 +41,8 @@ function Current({
 }) {
   const entry = useApi<EntryView>(withQuery(`${path}/value`, { key: name, collection, maxBytes: MAX_VALUE_BYTES }))
   const isAbsent = entry.error instanceof ApiError && entry.error.problem.status === 404
+  const definition = useApi(usePaths().chaincode(useParams().chaincode!), { enabled: isAbsent })
+  const isKnown = !(definition.error instanceof ApiError && definition.error.problem.status === 404)
   const chaincode = (
     <To href={withQuery(path, { collection })}>
       <Data>{[useParams().chaincode, collection].filter(Boolean).join(' › ')}</Data>
@@ -60,7 +62,7 @@ function Current({
         }}
       />
       {isAbsent ? (
-        <Empty>The key has no value now.</Empty>
+        <Empty>{isKnown ? 'The key has no value now.' : 'The channel has no chaincode of this name.'}</Empty>
       ) : (
         <Loaded query={entry}>
           {({ value, version }) => <Facts facts={{ Version: <Version at={version} />, Value: <Value value={value} /> }} />}

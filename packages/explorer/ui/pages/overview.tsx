@@ -37,7 +37,8 @@ export function OverviewPage() {
     : (blocks.data ?? [])
         .toReversed()
         .map(({ number, transactions, invalid }) => ({ label: `${number}`, all: transactions, invalid }))
-  const [unit, span] = isLive ? ['second', 'in the last two minutes'] : ['block', `in the last ${points.length} blocks`]
+  const unit = isLive ? 'second' : 'block'
+  const span = `in the last ${points.length === 1 ? unit : `${points.length} ${unit}s`}`
   return (
     <Page title="Overview">
       <Section title="Network">
@@ -70,7 +71,7 @@ export function OverviewPage() {
 function Chart({ span, ...chart }: CountChartProps & { readonly span: string }) {
   const total = chart.points.reduce((sum, { count }) => sum + count, 0)
   return (
-    <Section title={chart.name} aside={<Note>{`${total.toLocaleString('en')} ${span}`}</Note>}>
+    <Section title={chart.name} aside={chart.points.length > 0 && <Note>{`${total.toLocaleString('en')} ${span}`}</Note>}>
       <Suspense fallback={<Skeleton h={170} />}>
         <CountChart {...chart} />
       </Suspense>

@@ -35,8 +35,12 @@ function Results({ q, start, result: { matches, unfinished, before, gaps } }: Re
         ? paths.key(match)
         : paths.transaction(match.transactionId)
   const isUnfinished = unfinished.length > 0 || before !== undefined
+  // A number may also be in a key that was not searched.
   const isOnly =
-    matches.length === 1 && (matches[0]!.kind !== 'key' || (!isUnfinished && gaps.length === 0 && start === undefined))
+    matches.length === 1 &&
+    (matches[0]!.kind === 'transaction' ||
+      q.length >= 64 ||
+      (gaps.length === 0 && (matches[0]!.kind === 'block' || (!isUnfinished && start === undefined))))
   if (isOnly) return <Redirect to={pathOf(matches[0]!)} replace />
   return (
     <Paper withBorder p="md">

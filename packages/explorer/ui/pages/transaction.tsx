@@ -6,7 +6,7 @@ import { FailureSection, Range } from '../components/failure.tsx'
 import { bytesText, Data, Identity, Key, Status, Time, To, Version } from '../components/fields.tsx'
 import { Empty, Facts, Loaded, Page, Rows, Section } from '../components/page.tsx'
 import { Diff, Note, Value, ValueChange } from '../components/value.tsx'
-import { TimelineSection } from '../components/waterfall.tsx'
+import { TimelineSection, UncommittedTimeline } from '../components/waterfall.tsx'
 
 export function TransactionPage() {
   const paths = usePaths()
@@ -16,6 +16,7 @@ export function TransactionPage() {
   return (
     <Page title="Transaction" aside={transaction.data && <Status status={transaction.data.status} />}>
       <Loaded query={transaction}>{(view) => <Transaction view={view} />}</Loaded>
+      {id !== undefined && transaction.isError && <UncommittedTimeline transactionId={id} />}
     </Page>
   )
 }

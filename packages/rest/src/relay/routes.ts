@@ -170,8 +170,11 @@ export function relayRoutes(
           () => ({ ...event, payload: Buffer.from(payload).toString('base64') }),
         ]
     }
+    if (streams.isAtLimit(person)) await polled.dropAbandoned(person.tenant.id)
     const stream = streams.open(person, read, { startsWithId: false })
-    return query.poll === undefined ? sendStream(reply, stream) : reply.code(201).type('text/plain').send(polled.add(stream))
+    return query.poll === undefined
+      ? sendStream(reply, stream)
+      : reply.code(201).type('text/plain').send(polled.add(stream, person.tenant.id))
   })
 }
 

@@ -92,7 +92,7 @@ export async function openState(
   if (!(await caller.mayReadCollection(channel, chaincode, collection)))
     throw new RestError(
       'REST_FORBIDDEN',
-      `only an administrator of a member organization may read collection ${collection.slice(0, 250)}`,
+      `only an administrator of a member organization may read collection ${collection.slice(0, 250)}, if the chaincode has one of that name`,
     )
   return { ledger, namespace: privateNamespace(chaincode, collection) }
 }
