@@ -52,6 +52,8 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   // A default plugin that a network replaces is not loaded.
   x509: ['identity-x509/index'],
   stored: STORED_NETWORK,
+  // A command that calls a peer, such as `heddle query`.
+  caller: ['sdk/index', 'sdk/entries/host', 'client/entries/host', 'client/entries/protocol', 'identity-x509/index'],
   command: [...NETWORK, 'sdk/entries/host', 'sdk/entries/admin', 'storage/index', 'chaincode-node/index'],
 }
 

@@ -7,6 +7,7 @@ import type { Stub } from './invocation/stub.ts'
 import type { FieldRules } from './tables/table.ts'
 import type { Plain, Schemas } from './values/schema.ts'
 import { checkStorable } from './values/storable.ts'
+import { warmUp } from './values/warm-up.ts'
 
 /** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
 export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {
@@ -82,6 +83,8 @@ export function defineContract<
         .invoke(stub)
         .catch((thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown })),
   }
+  // The sandbox calls this before it saves the state from which each call starts.
+  Object.defineProperty(contract, Symbol.for('heddle.warmUp'), { value: () => warmUp(untyped) })
   outputsOf.set(contract, untyped)
   return contract as never
 }

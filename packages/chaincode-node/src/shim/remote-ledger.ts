@@ -4,6 +4,10 @@ import { defaultSimulationLimits, type SimulationLimits } from '@heddle/api/inte
 import type { Awaitable } from '@heddle/api/utilities'
 import { compact, type LedgerOperation, type LedgerReply, type PlainError, restoredError } from './ledger-messages.ts'
 
+/** The private writes that a runtime with little memory has to hold at once: their number, and the size of each. */
+const MAX_PENDING_PRIVATE_WRITES = 256
+const MAX_PENDING_PRIVATE_BYTES = 4096
+
 interface Waiting {
   resolve(value: unknown): void
   reject(error: Error): void
@@ -16,8 +20,8 @@ interface Waiting {
  * other ledger; only a transaction that grows too large fails as a whole.
  *
  * After a paged query, or when another chaincode may have run one, only the host knows whether the transaction may
- * still write, so writes are awaited too. The same holds after a query of private data. Private writes are always
- * awaited, because only the host knows the collections and their members.
+ * still write, so writes are awaited too. The same holds after a query of private data. The first write to a collection
+ * is awaited, because only the host knows the collections and their members.
  */
 export class RemoteLedger implements LedgerAccess {
   private readonly send: (operations: readonly LedgerOperation[]) => void
@@ -27,6 +31,8 @@ export class RemoteLedger implements LedgerAccess {
   private count = 0
   private scheduled = false
   private awaitsWrites: boolean
+  /** The collections that have accepted a write. */
+  private writable: Set<string> | undefined
 
   /**
    * @param send delivers operations to the host, whose replies must be passed to `receive`
@@ -68,12 +74,12 @@ export class RemoteLedger implements LedgerAccess {
   }
 
   putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
-    if (collection !== undefined) return this.request('putState', key, compact(value), collection)
+    if (collection !== undefined) return this.writePrivate(collection, key, value.length, 'putState', key, compact(value))
     return this.write(key, value.length, 'putState', key, compact(value))
   }
 
   deleteState(key: string, collection?: string): Awaitable<void> {
-    if (collection !== undefined) return this.request('deleteState', key, collection)
+    if (collection !== undefined) return this.writePrivate(collection, key, 0, 'deleteState', key)
     return this.write(key, 0, 'deleteState', key)
   }
 
@@ -82,7 +88,8 @@ export class RemoteLedger implements LedgerAccess {
   }
 
   putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void> {
-    if (collection !== undefined) return this.request('putStateMetadata', key, name, compact(value), collection)
+    if (collection !== undefined)
+      return this.writePrivate(collection, key, name.length + value.length, 'putStateMetadata', key, name, compact(value))
     return this.write(key, name.length + value.length, 'putStateMetadata', key, name, compact(value))
   }
 
@@ -152,6 +159,21 @@ export class RemoteLedger implements LedgerAccess {
 
   private enqueue(method: keyof LedgerAccess, ...args: readonly unknown[]): void {
     this.pending.push([0, method, ...args])
+  }
+
+  private writePrivate(
+    collection: string,
+    key: string,
+    size: number,
+    method: keyof LedgerAccess,
+    ...args: readonly unknown[]
+  ): Awaitable<void> {
+    const canHold = size <= MAX_PENDING_PRIVATE_BYTES && this.pending.length < MAX_PENDING_PRIVATE_WRITES
+    if (canHold && this.writable?.has(collection)) return this.write(key, size, method, ...args, collection)
+    return this.request(method, ...args, collection).then(() => {
+      this.writable ??= new Set()
+      this.writable.add(collection)
+    })
   }
 
   private write(key: string, size: number, method: keyof LedgerAccess, ...args: readonly unknown[]): Awaitable<void> {

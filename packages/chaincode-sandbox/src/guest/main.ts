@@ -60,6 +60,12 @@ const commands = {
     chaincode = asChaincode('its export', contracts === undefined ? value : dispatcherOf(contracts, serializers, support))
     dropTimers()
   },
+  /** Returns whether the chaincode has prepared something that every call would otherwise repeat, as a typed contract does. */
+  warmUp(name: string | undefined): boolean {
+    const warmUp = (select(name) as Record<symbol, unknown>)[Symbol.for('heddle.warmUp')]
+    if (typeof warmUp === 'function') warmUp()
+    return typeof warmUp === 'function'
+  },
   invoke(invocation: Invocation): void {
     ledger = new RemoteLedger((operations) => host('operations', operations), invocation)
     void run(invocation)

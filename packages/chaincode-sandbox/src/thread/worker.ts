@@ -30,7 +30,11 @@ function load(sandbox: Sandbox, base: Base): { snapshot: Snapshot; output: strin
     snapshots.push(engine.snapshot())
   })
   if (outcome !== undefined) throw new Error([outcome.message, stack, output].filter(Boolean).join('\n'))
-  return { snapshot: snapshots[0]!, output }
+  // A chaincode that is too large to warm up within the limits still runs, from the first snapshot.
+  new Execution(sandbox, engine, LOAD_FUEL).step(() => {
+    if (engine.call('warmUp', setup.export) === true) snapshots.push(engine.snapshot())
+  })
+  return { snapshot: snapshots.at(-1)!, output }
 }
 
 function serve(sandbox: Sandbox, base: Base, snapshot: Snapshot): void {

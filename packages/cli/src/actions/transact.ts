@@ -5,7 +5,6 @@ import type { Proposal, Transaction } from '@heddle/client'
 import { confirm } from '../confirm.ts'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectAsCaller, type NetworkClient, withCommandErrors } from '../network/client.ts'
-import { lifecycleOf } from '../network/grpc-connection.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -75,7 +74,9 @@ async function mayBePrivateQuery(transaction: Transaction, chaincode: string, cl
   ]
   if (writes.some(({ length }) => length > 0)) return false
   // A range or rich query of a collection leaves no trace in the read set.
-  return hashed.length > 0 || (await lifecycleOf(client).definition(chaincode))?.collections[0] !== undefined
+  if (hashed.length > 0) return true
+  const { lifecycleOf } = await import('../network/grpc-connection.ts')
+  return (await lifecycleOf(client).definition(chaincode))?.collections[0] !== undefined
 }
 
 /** Evaluates a chaincode function on one peer. */

@@ -3,7 +3,7 @@
 
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
-import { type IncomingMessage, request } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { BlockList, isIP, type Socket } from 'node:net'
 import { unescape as percentDecode } from 'node:querystring'
 import { setTimeout } from 'node:timers/promises'
@@ -50,6 +50,8 @@ export async function proxyFor(address: string, env = process.env): Promise<Http
 /** Turns a connection to a proxy into one to `address`. Rejects with the proxy's reason. */
 export async function openTunnel(socket: Socket, { authorization }: HttpProxy, address: string): Promise<void> {
   const headers = { host: address, ...(authorization && { 'proxy-authorization': authorization }) }
+  // Importing this module also loads Node's `fetch`, which would slow the start of every command.
+  const { request } = await import('node:http')
   const tunnel = request({ method: 'CONNECT', path: address, headers, createConnection: () => socket }).end()
   const [{ statusCode = 0, statusMessage }, , head] = (await once(tunnel, 'connect')) as [IncomingMessage, Socket, Buffer]
   if (statusCode < 200 || statusCode > 299) throw new Error(`the proxy answered ${statusCode} ${statusMessage}`)

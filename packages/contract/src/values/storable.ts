@@ -28,22 +28,25 @@ const SAMPLES: readonly unknown[] = ['1', '2020-01-01', '2020-01-01T00:00:00Z', 
 const MAX_DEPTH = 100
 
 /** @throws TypeError if a schema describes values that cannot travel or be stored as JSON */
-export function checkStorable({ tables = {}, events = {}, errors = {}, functions }: Definition): void {
+export function checkStorable(definition: Definition): void {
   const finders = { input: new FlawFinder('input'), output: new FlawFinder('output'), stored: new FlawFinder('stored') }
-  const check = (path: string, schema: Schema | undefined, use: Use): void => {
-    if (schema === undefined) return
+  for (const [path, schema, use] of schemasOf(definition)) {
     const flaw = finders[use].find(schema, 0)
     if (flaw !== undefined) throw new TypeError(`defineContract: ${path}${flaw}`)
     // The sandbox starts each call from the state after the definition, so it would forget an answer from the first call.
     if (use === 'input') mayHaveBigints(schema)
   }
-  for (const [name, { value }] of Object.entries(tables)) check(`tables.${name}.value`, value, 'stored')
-  for (const [name, event] of Object.entries(events)) check(`events.${name}`, versionedEvent(event).value, 'stored')
-  for (const [name, schema] of Object.entries(errors)) check(`errors.${name}`, schema, 'output')
+}
+
+/** Yields the schemas of a contract, each with its path in the definition. */
+export function* schemasOf({ tables = {}, events = {}, errors = {}, functions }: Definition): Generator<[string, Schema, Use]> {
+  for (const [name, { value }] of Object.entries(tables)) yield [`tables.${name}.value`, value, 'stored']
+  for (const [name, event] of Object.entries(events)) yield [`events.${name}`, versionedEvent(event).value, 'stored']
+  for (const [name, schema] of Object.entries(errors)) yield [`errors.${name}`, schema, 'output']
   for (const [name, { args, transient = {}, returns }] of Object.entries(functions)) {
-    check(`functions.${name}.args`, args, 'input')
-    for (const [key, schema] of Object.entries(transient)) check(`functions.${name}.transient.${key}`, schema, 'input')
-    check(`functions.${name}.returns`, returns, 'output')
+    if (args !== undefined) yield [`functions.${name}.args`, args, 'input']
+    for (const [key, schema] of Object.entries(transient)) yield [`functions.${name}.transient.${key}`, schema, 'input']
+    if (returns !== undefined) yield [`functions.${name}.returns`, returns, 'output']
   }
 }
 

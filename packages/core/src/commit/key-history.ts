@@ -1,13 +1,13 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import type { KeyModification } from '@heddle/api/chaincode-runtime'
-import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
+import { inSlices, WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import type { HistoryEntry, HistoryOptions, HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 import type { Block } from '@heddle/api/ledger'
 import { EnvelopeView, TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex, HeaderType } from '@heddle/api/model'
 import { type Height, isAbove } from '@heddle/api/state-db'
-import { anonymous, FairPool } from '@heddle/api/utilities'
+import { anonymous, BoundedMap, FairPool } from '@heddle/api/utilities'
 import { repeatedWrites } from '../validate/repeated-keys.ts'
 
 /** The number of history entries fetched from the store in one call. */
@@ -15,7 +15,15 @@ const PAGE_ENTRIES = 100
 
 /** A transaction can have megabytes although the change has a byte, so no budget covers it. Each ledger reads only this many at a time. */
 const MAX_CONCURRENT_READS = 4
-const readsOf = new WeakMap<object, FairPool>()
+/** Many callers want only the newest changes of the same key, as every insert of a typed contract does. These many small ones are cached. */
+const CACHED_CHANGES = 256
+const MAX_CACHED_CHANGE_BYTES = 4096
+const CACHED_CHANGES_PER_KEY = 4
+/** The steps of decoding a transaction, and of each of its bytes. */
+const TRANSACTION_STEPS = 50
+const BYTES_PER_STEP = 50
+
+const readersOf = new WeakMap<object, { readonly reads: FairPool; readonly changes: BoundedMap<string, KeyModification> }>()
 
 /** Returns the history entries of a stored block: every public key that a valid transaction wrote or deleted. */
 export function* historyWrites(block: Block): Steps<HistoryWrite[]> {
@@ -50,14 +58,27 @@ export async function* keyHistory(
 ): AsyncIterable<HistoryEntry> {
   // The index still lists the writes of pruned blocks. The genesis block has none.
   const pruned = { blockNumber: Math.max(0, (blocks.first ?? 0) - 1), txNumber: 2 ** 32 }
-  const reads = readsOf.get(blocks) ?? new FairPool(MAX_CONCURRENT_READS)
-  readsOf.set(blocks, reads)
+  const readers = readersOf.get(blocks) ?? { reads: new FairPool(MAX_CONCURRENT_READS), changes: new BoundedMap(CACHED_CHANGES) }
+  readersOf.set(blocks, readers)
+  const slices = new WorkSlices()
+  let cacheable = oldestFirst || after !== undefined || key.length > MAX_CACHED_CHANGE_BYTES ? 0 : CACHED_CHANGES_PER_KEY
   let block: Block | undefined
   // The variables of the generator itself would stay in memory for as long as the query is open.
   const changeAt = async ({ blockNumber, txNumber }: Height): Promise<KeyModification | undefined> => {
     if (blocks.envelope === undefined && block?.number !== blockNumber) block = await blocks.get(blockNumber)
     const bytes = block?.data[txNumber] ?? (await blocks.envelope?.(blockNumber, txNumber))
+    await slices.spend(TRANSACTION_STEPS + (bytes?.length ?? 0) / BYTES_PER_STEP)
     return changeIn(bytes && new EnvelopeView(bytes), namespace, key)
+  }
+  const read = async (at: Height): Promise<KeyModification | undefined> => {
+    const id = cacheable-- > 0 ? `${at.blockNumber} ${at.txNumber} ${namespace} ${key}` : undefined
+    const cached = id === undefined ? undefined : readers.changes.get(id)
+    if (cached !== undefined) return { ...cached, value: cached.value.slice() }
+    const turn = await readers.reads.acquire(anonymous(''))
+    const change = await changeAt(at).finally(() => turn.release())
+    if (id !== undefined && change !== undefined && change.value.length <= MAX_CACHED_CHANGE_BYTES)
+      readers.changes.set(id, { ...change, value: change.value.slice() })
+    return change
   }
   for (let from = after; ; ) {
     const page = await (oldestFirst
@@ -65,8 +86,7 @@ export async function* keyHistory(
       : history.writes(namespace, key, PAGE_ENTRIES, from))
     for (from of page) {
       if (from.blockNumber < (blocks.first ?? 0) && !oldestFirst) return
-      const turn = await reads.acquire(anonymous(''))
-      const change = await changeAt(from).finally(() => turn.release())
+      const change = await read(from)
       if (change !== undefined) yield { ...change, version: from }
     }
     if (page.length < PAGE_ENTRIES) return

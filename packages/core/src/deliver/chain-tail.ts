@@ -13,6 +13,7 @@ import {
   MIN_CACHED_BLOCKS,
   MIN_COUNTED_BLOCK_BYTES,
   REPLAY_OVERHEAD_BYTES,
+  REPLAY_TURN_BYTES,
   RESERVED_BLOCK_BYTES,
 } from './limits.ts'
 
@@ -117,6 +118,8 @@ export class ChainTail {
       lease?.release()
     }
     signal?.addEventListener('abort', leave)
+    // A new stream waits for a turn after its first block, so that opening many gains a client nothing.
+    let replayedBytes = REPLAY_TURN_BYTES
     try {
       for (let number = from; number <= to; number++) {
         while (number >= this.height || this.isWithdrawn) {
@@ -139,7 +142,11 @@ export class ChainTail {
         block = last?.block ?? block
         yield block
         lease?.release()
-        if (isClient && number < this.height - MIN_CACHED_BLOCKS) await this.takeTurn(tenant!, block.dataBytes, signal)
+        if (!isClient || number >= this.height - MIN_CACHED_BLOCKS) continue
+        replayedBytes += block.dataBytes + REPLAY_OVERHEAD_BYTES
+        if (replayedBytes < REPLAY_TURN_BYTES) continue
+        await this.takeTurn(tenant!, replayedBytes, signal)
+        replayedBytes = 0
       }
     } finally {
       leave()
@@ -155,7 +162,7 @@ export class ChainTail {
 
   private async takeTurn(tenant: Tenant, bytes: number, signal: AbortSignal | undefined): Promise<void> {
     // A weight near the whole limit would wait until the organization's other streams have ended.
-    const weight = Math.min(bytes + REPLAY_OVERHEAD_BYTES, MAX_REPLAYED_BYTES / 4)
+    const weight = Math.min(bytes, MAX_REPLAYED_BYTES / 4)
     const turn = await this.replayed.acquire(tenant, weight, signal).catch(() => undefined)
     await yieldToEventLoop()
     turn?.release()

@@ -30,6 +30,8 @@ export function tipBytes({ consenters, maxSignatureBytes }: ChannelConfig): numb
   return MAX_TIP_BYTES + consenters.length * extraSignatureBytes(maxSignatureBytes)
 }
 
-/** The old blocks that clients get in one turn of the event loop, and what each block counts beyond its size. */
+/** The old blocks that clients get in one turn of the event loop: all of them together, and each of their streams. */
 export const MAX_REPLAYED_BYTES = 4 * 1024 * 1024
-export const REPLAY_OVERHEAD_BYTES = 64 * 1024
+export const REPLAY_TURN_BYTES = 256 * 1024
+/** What each of those blocks counts beyond its size. */
+export const REPLAY_OVERHEAD_BYTES = 4 * 1024

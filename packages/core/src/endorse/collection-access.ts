@@ -34,6 +34,7 @@ interface Invoked {
  */
 export class CollectionAccess {
   private readonly invoked: Invoked
+  private readonly allowed = new Set<string>()
   private configs: Awaitable<readonly StaticCollectionConfig[]> | undefined
 
   constructor(invoked: Invoked) {
@@ -42,26 +43,36 @@ export class CollectionAccess {
 
   /** @throws ChaincodeError PRIVATE_DATA_NOT_ALLOWED, PRIVATE_DATA_UNKNOWN_COLLECTION, PRIVATE_DATA_ACCESS_DENIED */
   check(name: string, use: CollectionUse): Awaitable<void> {
-    const { channel, creator, isInit } = this.invoked
+    const { channel, isInit } = this.invoked
     if (isInit) throw new ChaincodeError('PRIVATE_DATA_NOT_ALLOWED', 'private data APIs are not allowed in chaincode Init()')
     if (use === 'purge' && !channel.config.capabilities.application.has('V2_5')) {
       const message = 'purge private data is not enabled, channel application capability of V2_5 or later is required'
       throw new ChaincodeError('PRIVATE_DATA_NOT_ALLOWED', message)
     }
-    this.configs ??= this.readConfigs()
-    return andThen(this.configs, (configs) => {
-      const collection = this.find(configs, name)
-      if (use === 'read') this.checkImplicitRead(name)
-      const isRead = use === 'read' || use === 'copy' || use === 'metadata'
-      const isMemberOnly = isRead ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
-      if (!isMemberOnly && !isRead) return
-      // Every read needs a trusted creator, because a chaincode may guard an open or implicit collection by the creator's MSP ID.
-      const member = this.trustedCreator()
-      if (member !== undefined && (!isMemberOnly || isCollectionMember(collection, member.identity, member.membership))) return
-      const why =
-        member === undefined ? `; its certificate depends on a change of ${creator.mspId} that this peer has not accepted` : ''
-      throw this.denied(name, isRead ? 'read' : 'write', why)
+    // Once they are known, a check is synchronous. A runtime relies on that for the writes that it does not await.
+    this.configs ??= andThen(this.readConfigs(), (configs) => {
+      this.configs = configs
+      return configs
     })
+    if (this.allowed.has(`${use} ${name}`)) return
+    return andThen(this.configs, (configs) => {
+      this.checkUse(this.find(configs, name), name, use)
+      this.allowed.add(`${use} ${name}`)
+    })
+  }
+
+  private checkUse(collection: Collection, name: string, use: CollectionUse): void {
+    const { creator } = this.invoked
+    if (use === 'read') this.checkImplicitRead(name)
+    const isRead = use === 'read' || use === 'copy' || use === 'metadata'
+    const isMemberOnly = isRead ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
+    if (!isMemberOnly && !isRead) return
+    // Every read needs a trusted creator, because a chaincode may guard an open or implicit collection by the creator's MSP ID.
+    const member = this.trustedCreator()
+    if (member !== undefined && (!isMemberOnly || isCollectionMember(collection, member.identity, member.membership))) return
+    const why =
+      member === undefined ? `; its certificate depends on a change of ${creator.mspId} that this peer has not accepted` : ''
+    throw this.denied(name, isRead ? 'read' : 'write', why)
   }
 
   private checkImplicitRead(name: string): void {

@@ -6,6 +6,7 @@ import { checkKey, checkWritten } from '@heddle/api/internal/endorsement/argumen
 import {
   defaultSimulationLimits,
   QUERY_CHAR_BYTES,
+  READ_SLICE_BYTES,
   raiseLimit,
   type SimulationLimits,
 } from '@heddle/api/internal/endorsement/limits'
@@ -205,7 +206,16 @@ export class TransactionSimulator {
   /** Returns the next `count` modifications of a key, or all that remain. They are not recorded. */
   history(iterator: AsyncIterator<KeyModification>, count: number): Awaitable<KeyModification[]> {
     // Each modification is read from its block.
-    const fetch = () => iterator.next().then(({ done, value }) => (done === true ? [] : [value]))
+    async function fetch(size: number): Promise<KeyModification[]> {
+      const changes: KeyModification[] = []
+      for (let bytes = 0; changes.length < size && bytes < READ_SLICE_BYTES; ) {
+        const { done, value } = await iterator.next()
+        if (done === true) break
+        changes.push(value)
+        bytes += value.value.length
+      }
+      return changes
+    }
     return this.guard(
       () => this.budget.many<KeyModification>(count, fetch, true),
       (results) => results,

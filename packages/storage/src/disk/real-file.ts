@@ -1,4 +1,5 @@
-import { close, fchmod, fdatasync, fstat, ftruncate, ftruncateSync, open, read, writevSync } from 'node:fs'
+import { close, fchmod, fdatasync, fstat, ftruncate, ftruncateSync, open, read, readSync, writevSync } from 'node:fs'
+import { performance } from 'node:perf_hooks'
 import { promisify } from 'node:util'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import type { DiskFile } from '@heddle/api/utilities'
@@ -17,12 +18,19 @@ const MAX_CHUNKS = 1024
 const RESERVE = Buffer.alloc(256 << 10)
 /** Preallocation does not help larger syncs, where writing the data takes longer than updating the size. */
 const SMALL_SYNC_BYTES = 64 << 10
+/** Copying this much from the page cache takes less time than a trip through the thread pool. */
+const SMALL_READ_BYTES = 64 << 10
+/** How long small reads stay on the calling thread after one has gone through the pool, and so has let the event loop run. */
+const DIRECT_READS_MS = 2
+
+/** Shared by all files, so that many readers together cannot block the event loop for longer. */
+let directReadsEnd = 0
 
 /**
  * A DiskFile on the real file system.
  *
  * Appends are written to the page cache synchronously, because a memory copy is cheaper than a trip through the thread
- * pool. Syncs run in the pool, and calls that arrive during a sync share the next one.
+ * pool. So are most small reads of a series, as in a replay. Syncs run in the pool, and calls that arrive during a sync share the next one.
  */
 export class RealFile implements DiskFile {
   private readonly path: string
@@ -96,10 +104,16 @@ export class RealFile implements DiskFile {
     if (!this.isOpen) return Promise.reject(this.closed())
     if (offset < 0 || length < 0 || offset + length > this.byteLength) return Promise.reject(this.short(offset, length))
     const buffer = scratch?.subarray(0, length) ?? Buffer.allocUnsafeSlow(length)
+    const startedAt = performance.now()
+    if (length <= SMALL_READ_BYTES && startedAt < directReadsEnd && this.readDirectly(buffer, offset))
+      return Promise.resolve(buffer)
     this.reads++
     const reading = new Promise<Uint8Array>((resolve, reject) => {
       const more = (done: number): void => {
         if (done === length) {
+          // A read that took long shows a slow disk or a busy event loop.
+          const now = performance.now()
+          if (length > 0 && now - startedAt < DIRECT_READS_MS) directReadsEnd = now + DIRECT_READS_MS
           resolve(buffer)
           return
         }
@@ -222,6 +236,15 @@ export class RealFile implements DiskFile {
       this.end = size
     } catch (error) {
       this.failure = diskError(error, 'truncate after a failed write', this.path)
+    }
+  }
+
+  /** Returns false after an error or a partial read, which the pool then repeats and reports. */
+  private readDirectly(buffer: Uint8Array, offset: number): boolean {
+    try {
+      return readSync(this.fd, buffer, 0, buffer.length, offset) === buffer.length
+    } catch {
+      return false
     }
   }
 

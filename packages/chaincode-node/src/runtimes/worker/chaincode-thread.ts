@@ -1,5 +1,5 @@
 import { setImmediate, setTimeout } from 'node:timers'
-import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/chaincode-runtime'
+import type { ChaincodeResponse, HistoryPage, Invocation, LedgerAccess, QueryPage } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { interrupted } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable, Clock } from '@heddle/api/utilities'
@@ -350,7 +350,19 @@ function portableValue(value: unknown): unknown {
   if (value instanceof Map) return new Map([...value].map(([name, each]) => [name, portableValue(each)]))
   if (Array.isArray(value)) return value.map(portableValue)
   if (typeof value !== 'object' || value === null) return value
+  if ('results' in value) return { ...value, results: packed((value as QueryPage | HistoryPage).results) }
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, portableValue(each)]))
+}
+
+/** Moves the values of a page into one buffer, because a buffer for each would cost more than finding it. */
+function packed(results: readonly { readonly value: Uint8Array }[]): object[] {
+  const buffer = new Uint8Array(results.reduce((sum, { value }) => sum + value.length, 0))
+  let end = 0
+  return results.map((result) => {
+    buffer.set(result.value, end)
+    end += result.value.length
+    return { ...result, value: buffer.subarray(end - result.value.length, end) }
+  })
 }
 
 function crashed(kind: IsolateKind, name: string, code: number | undefined, cause: unknown): ChaincodeError {
