@@ -20,7 +20,7 @@ export function compareUtf8(a: string, b: string): number {
 
 /** Sorts in place by UTF-8 bytes. Short lists use insertion sort, which allocates nothing. */
 export function sortUtf8(texts: string[]): string[] {
-  if (texts.length > 8) return texts.sort(compareUtf8)
+  if (texts.length > 8) return texts.some((text) => /[\ud800-\udfff]/.test(text)) ? texts.sort(compareUtf8) : texts.sort()
   for (let i = 1; i < texts.length; i++) {
     const text = texts[i]!
     let at = i - 1

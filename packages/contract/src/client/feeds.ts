@@ -133,6 +133,8 @@ export function changesOf(
     const changes: Positioned[] = []
     try {
       for (const { creator, time, transactionId, position, ...write } of writes) {
+        // Indexes and maintenance change no record.
+        if ('key' in write && write.key.startsWith('heddle/')) continue
         const at = { blockNumber, transactionId, position }
         const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
         for (const change of await unlessMisfit(host, onUnreadable, subjectOf(write), at, () => changeOf(model, write)))
@@ -170,13 +172,12 @@ async function decodeEvent(model: Model | undefined, { name, payload }: StoredEv
   return { name, payload: await decode(kind, payload).catch(orAbsent) }
 }
 
-/** Returns nothing for the keys of indexes and of maintenance, and for the folding of a counter, which changes no sum. */
+/** Returns nothing for the folding of a counter, which changes no sum. */
 async function changeOf(model: Model, write: Written): Promise<object[]> {
   const { tables = {} } = model
   if ('event' in write) return [{ kind: 'event', ...(await decodeEvent(model, write.event)) }]
   if (write.collection !== undefined) return [{ ...write, kind: 'private' }]
   const { key, value } = write
-  if (key.startsWith('heddle/')) return []
   if (isCounterKey(key)) {
     if (value === undefined || !isAdditionKey(key)) return []
     const addition = additionAt(key, textOf(value))

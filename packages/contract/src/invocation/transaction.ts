@@ -53,6 +53,7 @@ export class Transaction {
   /** The contract's own calls of the stub that have not ended. */
   private readonly stubCalls = new Set<Promise<unknown>>()
   /** Resolves when the operation that was called last has ended. Undefined if none is running. */
+  private lastRead: Entry | undefined
   private last: Promise<void> | undefined
   private failure: { readonly error: unknown } | undefined
 
@@ -180,7 +181,12 @@ export class Transaction {
     if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
     const own = this.written(collection).get(key)
     if (own !== undefined) return own
-    if (collection === undefined) return textOf(await stub.getState(key))
+    if (collection === undefined) {
+      // A write reads its record once for the table and once for the indexes, and each read may be a round trip.
+      const json = this.lastRead?.[0] === key ? this.lastRead[1] : textOf(await stub.getState(key))
+      this.lastRead = [key, json]
+      return json
+    }
     const json = textOf(await stub.getPrivateData(collection, key))
     this.salts.add(json)
     return json

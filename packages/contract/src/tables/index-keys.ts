@@ -14,6 +14,7 @@ export type IndexValue = string | number | bigint | boolean | null
 /** Sorts after every character with which a field or the rest of a key starts. */
 export const AFTER = '~'
 
+const DOUBLE = new DataView(new ArrayBuffer(8))
 const DIGITS = '0123456789abcdef'
 const invert = (digits: string): string => digits.replace(/[0-9a-f]/g, (digit) => DIGITS[15 - DIGITS.indexOf(digit)]!)
 
@@ -46,9 +47,8 @@ function digitsOf(value: unknown): string | undefined {
 
 function digitsOfDouble(value: number): string {
   // IEEE 754 numbers sort as bytes once the sign bit of a positive one is set, and all bits of a negative one are inverted.
-  const bytes = new Uint8Array(8)
-  new DataView(bytes.buffer).setFloat64(0, -Math.abs(value))
-  const digits = Buffer.from(bytes).toString('hex')
+  DOUBLE.setFloat64(0, -Math.abs(value))
+  const digits = DOUBLE.getUint32(0).toString(16) + DOUBLE.getUint32(4).toString(16).padStart(8, '0')
   return `2${value < 0 ? invert(digits) : digits}`
 }
 

@@ -34,6 +34,8 @@ export class TableIndexes {
   private readonly catalog: IndexCatalog
   /** The key policies that this transaction has set, by record. */
   private readonly policies = new Map<string, Uint8Array>()
+  /** What all entries of the record that was indexed last have in common. */
+  private lastRecord: { readonly key: string; readonly json: string; storedPolicy?: Uint8Array } | undefined
 
   constructor(transaction: Transaction, records: Records) {
     this.transaction = transaction
@@ -203,8 +205,12 @@ export class TableIndexes {
     // The entry may take the place of another record's, whose key policy would otherwise stay on the key.
     const mayHavePolicy =
       holder !== undefined || transaction.written().has(entry.key) || (entry.isUnique && transaction.peer?.hasEarlierWrites)
-    await transaction.store(entry.key, canonicalJson({ heddleRecord: splitKey(key) }))
-    const policy = this.policies.get(key) ?? (await transaction.stub.getStateValidationParameter(key)) ?? Buffer.alloc(0)
+    if (this.lastRecord?.key !== key) this.lastRecord = { key, json: canonicalJson({ heddleRecord: splitKey(key) }) }
+    const shared = this.lastRecord
+    await transaction.store(entry.key, shared.json)
+    if (!this.policies.has(key))
+      shared.storedPolicy ??= (await transaction.stub.getStateValidationParameter(key)) ?? Buffer.alloc(0)
+    const policy = this.policies.get(key) ?? shared.storedPolicy!
     if (policy.length > 0 || mayHavePolicy) await transaction.stub.setStateValidationParameter(entry.key, policy)
   }
 

@@ -31,13 +31,14 @@ type Take = (count: number, observe: Observe) => Awaitable<readonly KeyedValue[]
  * @param isRichQuery whether finding a result can take long
  */
 function takeFrom(iterator: StateIterator, budget: ReadBudget, isRichQuery: boolean): Take {
+  const chunking = {}
   return (count, observe) => {
     const fetch = (size: number) =>
       andThen(iterator.next(size), (results) => {
         for (const result of results) observe(result)
         return results
       })
-    return budget.many(count, fetch, isRichQuery)
+    return budget.many(count, fetch, isRichQuery, chunking)
   }
 }
 

@@ -60,11 +60,11 @@ export class ReadBudget {
    * known only once it has been read.
    *
    * @param isSlow whether one chunk can take the processor for long, so that the transaction must not have two in flight
+   * @param chunking remembers the size of a chunk between the calls of one query
    */
-  many<T extends Entry>(count: number, fetch: Fetch<T>, isSlow = false): Awaitable<T[]> {
+  many<T extends Entry>(count: number, fetch: Fetch<T>, isSlow = false, chunking: { size?: number } = {}): Awaitable<T[]> {
     const entries: T[] = []
     let bytes = 0
-    let size = FIRST_READ_CHUNK_ENTRIES
     const add = (chunk: readonly T[]): void => {
       const sizes = chunk.map(sizeOf)
       const added = sizes.reduce((sum, each) => sum + each, 0)
@@ -74,10 +74,11 @@ export class ReadBudget {
         throw tooLarge('one call of the ledger', 'responseBytes', this.limits.maxResponseBytes)
       this.memory?.hold(bytes)
       entries.push(...chunk)
-      size = Math.min(Math.ceil(READ_CHUNK_BYTES / Math.max(1, ...sizes)), MAX_READ_CHUNK_ENTRIES)
+      chunking.size = Math.min(Math.ceil(READ_CHUNK_BYTES / Math.max(1, ...sizes)), MAX_READ_CHUNK_ENTRIES)
     }
     const rest = (): Awaitable<T[]> => {
       while (entries.length < count) {
+        const { size = FIRST_READ_CHUNK_ENTRIES } = chunking
         const chunk = this.schedule(() => fetch(Math.min(size, count - entries.length), entries.length), add, isSlow)
         if (chunk instanceof Promise) return chunk.then(({ length }) => (length === 0 ? entries : rest()))
         if (chunk.length === 0) break
