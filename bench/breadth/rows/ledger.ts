@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { serveExplorer } from '@heddle/explorer'
 import { backUpNode, rebuildState, receiptTrust, restoreNode, verifyFolder, verifyReceipt } from '@heddle/sdk/admin'
 import { signaturesAndHashes } from '../floors.ts'
-import { filledNetwork } from '../local-network.ts'
+import { filledNetwork, localNetwork } from '../local-network.ts'
 import { answers, type Input, type Row, type Work } from '../row.ts'
 
 type Local = Awaited<ReturnType<typeof filledNetwork>>
@@ -15,30 +15,26 @@ type Prepare = (local: Local, input: Input) => Promise<Work> | Work
 const TRANSACTION_BYTES = 3_000
 const FLOORS = {
   'the signatures alone': (_, { size }) => signaturesAndHashes(2 * size, size * TRANSACTION_BYTES),
-  'reading its blocks':
-    ({ network, peer }, { size }) =>
+  "the store's iterator":
+    ({ peer }, { size }) =>
     async () => {
-      let keys = 0
-      for (let number = 1; number < peer.height('main'); number++) {
-        const block = (await network.channel('main').block(number))!
-        for (const [i] of block.data.entries())
-          keys +=
-            block
-              .envelope(i)
-              .transaction.actions[0]!.rwset()
-              .namespaces.find((each) => each.namespace === 'plain')?.kv.writes.length ?? 0
-      }
-      assert.ok(keys >= size)
+      const iterator = peer.host.channels.get('main')!.state.range('plain', '', '')
+      let count = 0
+      for (let batch = await iterator.next(256); batch.length > 0; batch = await iterator.next(256)) count += batch.length
+      assert.equal(count, size)
     },
   'tar and sha256sum':
     ({ ledger }) =>
     () =>
       execFileSync('sh', ['-c', 'tar -c . 2>/dev/null | sha256sum'], { cwd: ledger }),
+  'starting a network': (_, input) => async () => {
+    await using stack = new AsyncDisposableStack()
+    await localNetwork({ ...input, stack }, { ordering: '@heddle/consensus-raft' })
+  },
   'one query':
     ({ plain }) =>
     () =>
       plain.evaluate('get', 'key1'),
-  'three signatures': () => signaturesAndHashes(3),
 } satisfies Record<string, Prepare>
 
 function row(name: string, baseline: keyof typeof FLOORS, prepare: Prepare): Row {
@@ -46,7 +42,7 @@ function row(name: string, baseline: keyof typeof FLOORS, prepare: Prepare): Row
     name,
     baseline,
     sizes: [400, 4_000],
-    isFlat: baseline === 'one query' || baseline === 'three signatures',
+    isFlat: baseline === 'one query' || baseline === 'starting a network',
     async prepare(input) {
       const local = await input.shared(`${input.size}`, (stack) => filledNetwork({ ...input, stack }))
       return [await prepare(local, input), await FLOORS[baseline](local, input)]
@@ -62,7 +58,14 @@ async function addPeer({ network, peer }: Local, options = {}) {
   await added.reach('main', peer.height('main'))
   assert.equal(added.commitHash('main'), peer.commitHash('main'))
   await added.stop()
-  return added
+}
+
+async function whileStopped({ peer }: Local, work: () => Promise<unknown>): Promise<void> {
+  const hash = peer.commitHash('main')
+  await peer.stop()
+  await work()
+  await peer.start()
+  assert.equal(peer.commitHash('main'), hash)
 }
 
 const newestId = async ({ network }: Local) =>
@@ -87,7 +90,7 @@ export default [
       () =>
         peer.scrub('main'),
   ),
-  row('a receipt', 'three signatures', async (local) => {
+  row('verify a receipt', 'one query', async (local) => {
     const trust = await receiptTrust((await local.network.channel('main').block(0))!.encode(), { chaincodes: ['plain'] })
     const receipt = await local.gateway.channel('main').receipt(await newestId(local), { endorsingOrganizations: ['Org1MSP'] })
     return async () => assert.ok((await verifyReceipt(receipt, trust)).hasTakenEffect)
@@ -101,7 +104,10 @@ export default [
     'one query',
     ({ plain, peer }) =>
       () =>
-        answers(1, plain.evaluate('range', 'key1', '1', { asOfBlock: peer.height('main') - 2 })),
+        answers(
+          200,
+          plain.evaluate('get', 'key1', { asOfBlock: peer.height('main') - 2 }).then(({ length }) => length),
+        ),
   ),
   page('list of transactions', () => 'transactions?limit=10', 'VALID'),
   page('page of a transaction', (id) => `transactions/${id}`, 'VALID'),
@@ -110,26 +116,35 @@ export default [
     await rm(join(project, 'backup.tar'))
   }),
   row('catch up', 'the signatures alone', (local) => () => addPeer(local)),
-  row('rebuild the state', 'reading its blocks', async (local) => {
-    const { name } = await addPeer(local)
-    return () => rebuildState(local.network.config, name)
+  row('join by a snapshot', 'starting a network', async (local) => {
+    const snapshot = await local.peer.snapshots('main').create()
+    return () => addPeer(local, { snapshot })
   }),
-  row('restore', 'tar and sha256sum', async (local, { project }) => {
-    const { name } = await addPeer(local)
-    const file = join(project, `${name}.tar`)
-    await backUpNode(local.network.config, name, file)
+  row('take a snapshot', "the store's iterator", ({ peer, plain }) => async () => {
+    await plain.submit('put', 'key0', 'next')
+    assert.equal((await peer.snapshots('main').create()).height, peer.height('main'))
+  }),
+  row(
+    'rebuild the state',
+    'the signatures alone',
+    (local) => () => whileStopped(local, () => rebuildState(local.network.config, local.peer.name)),
+  ),
+  row('restore and start', 'the signatures alone', async (local, { project, size }) => {
+    const file = join(project, `${size}.tar`)
+    await backUpNode(local.network.config, local.peer.name, file)
+    return () =>
+      whileStopped(local, async () => {
+        await rm(join(local.ledger, '../..'), { recursive: true })
+        await restoreNode(local.network.config, file)
+      })
+  }),
+  row('migrate to another consensus', 'starting a network', ({ network, plain }) => {
+    let count = 0
     return async () => {
-      await rm(join(local.ledger, '../../..', name), { recursive: true })
-      await restoreNode(local.network.config, file)
+      await network
+        .channel('main')
+        .migrate({ ordering: `@heddle/consensus-${count++ % 2 === 0 ? 'raft' : 'kafka'}`, orderers: 1 })
+      await answers('key0', plain.submit('put', 'key0', 'migrated'))
     }
-  }),
-  row('take a snapshot and join by it', 'reading its blocks', (local) => async () => {
-    await local.plain.submit('put', 'key0', 'next')
-    await addPeer(local, { snapshot: await local.peer.snapshots('main').create() })
-  }),
-  row('migrate to Raft and back', 'one query', ({ network, plain }) => async () => {
-    await network.channel('main').migrate({ ordering: '@heddle/consensus-raft', orderers: 1 })
-    await network.channel('main').migrate({ ordering: '@heddle/consensus-solo', orderers: 1 })
-    await answers('key0', plain.submit('put', 'key0', 'migrated'))
   }),
 ] satisfies Row[]

@@ -27,7 +27,7 @@ export const BENCH_MAX_CONSECUTIVE_FAILURES = 100
 /** The maximum total size of a package's files that a peer accepts. */
 export const MAX_PACKAGE_BYTES = 100 * 1024 * 1024
 /** Changes are debounced, because editors write a file in several steps. */
-export const WATCH_DEBOUNCE_MS = 150
+export const WATCH_DEBOUNCE_MS = 75
 
 /** How long further changes may postpone a deployment. */
 export const MAX_WATCH_DELAY_MS = 1_000

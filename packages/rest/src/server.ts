@@ -3,11 +3,11 @@ import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { createServer as createSecureServer, type ServerOptions as NodeServerOptions } from 'node:https'
 import cors from '@fastify/cors'
-import helmet from '@fastify/helmet'
 import { decodePem, HttpListener, scaledToMemory } from '@heddle/api/utilities'
 import type { PeerHost } from '@heddle/sdk'
 import { createScreenedServer, formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
 import Fastify, { type FastifyInstance } from 'fastify'
+import helmet from 'helmet'
 import { RestError } from './errors.ts'
 import { IDLE_TIMEOUT_MS, MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
 import type { ServerOptions } from './options.ts'
@@ -54,6 +54,11 @@ const CONTENT_SECURITY_POLICY = {
   frameAncestors: ["'none'"],
 }
 
+const setSecurityHeaders = helmet({
+  contentSecurityPolicy: { useDefaults: false, directives: CONTENT_SECURITY_POLICY },
+  hsts: false,
+})
+
 /**
  * Starts an HTTP server that checks the Host and Origin of each request, sets security headers, and reports errors as problems.
  *
@@ -85,7 +90,7 @@ export async function startServer(
   app.setNotFoundHandler(({ method, url }) => {
     throw new RestError('REST_NOT_FOUND', `there is no route ${method} ${url.slice(0, 300)}`)
   })
-  await app.register(helmet, { contentSecurityPolicy: { useDefaults: false, directives: CONTENT_SECURITY_POLICY }, hsts: false })
+  app.addHook('onRequest', (request, reply, proceed) => setSecurityHeaders(request.raw, reply.raw, proceed as () => void))
   const hosts = [host, ...(options.address === undefined ? [] : [parseAddress(options.address).host]), ...(options.hosts ?? [])]
   guardServer(app, hosts, origins)
   if (origins.length > 0)

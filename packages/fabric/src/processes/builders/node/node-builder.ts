@@ -10,7 +10,7 @@ import { requireUnconfined } from '../../run-build.ts'
 import { checkInstalled, removeLinks, restoreDependencies } from './dependencies.ts'
 import type { LauncherSetup } from './launcher.ts'
 import { findDependency, findFile, type Manifest, readManifest } from './manifest.ts'
-import { hasBuild, isCompiled, runOwnBuild } from './own-build.ts'
+import { checkTypesLater, hasBuild, isCompiled, onlyChecksTypes, runOwnBuild } from './own-build.ts'
 import { parseStartScript, type StartCommand } from './start-script.ts'
 
 const LAUNCHER = new URL(import.meta.url.endsWith('.ts') ? './launcher.ts' : './launcher.js', import.meta.url)
@@ -34,7 +34,8 @@ export const nodeBuilder: Builder = {
     if (needsBuild) context.requireUnconfined(`the build of ${entry}, which the package does not contain,`)
     if (isInstalled) await restoreDependencies(context, manifest, needsBuild)
     else checkInstalled(folder, manifest.dependencies)
-    if (needsBuild) await runOwnBuild(context, manifest, entry)
+    if (needsBuild && options.development && !isInstalled && onlyChecksTypes(folder, manifest)) checkTypesLater(context)
+    else if (needsBuild) await runOwnBuild(context, manifest, entry)
     if (isInstalled) await removeLinks(folder)
     if (start === 'shell' || findFile(folder, entry) !== undefined) return
     const ignoresScript = start === 'module' && manifest.scripts.start !== undefined && !isDeclared

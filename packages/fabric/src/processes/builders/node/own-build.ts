@@ -1,6 +1,7 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
+import { setTimeout } from 'node:timers/promises'
 import { writeLogLine } from '@heddle/api/utilities'
 import type { BuildContext } from '../../builder.ts'
 import { checkInstalled } from './dependencies.ts'
@@ -9,6 +10,10 @@ import { findDependency, findFile, type Manifest } from './manifest.ts'
 const BUILD_SCRIPTS = ['build', 'compile', 'prestart']
 /** TypeScript's errors for unused declarations, and any error in the declarations of a dependency. */
 const HARMLESS_ERROR = /error TS(6133|6138|6192|6196|6198|6199|6205):|(^|[/\\])node_modules[/\\][^(]*\.d\.[cm]?ts\(/
+
+/** The chaincode's processes start in this time, and the compiler would compete with them for the cores. */
+const TYPE_CHECK_DELAY_MS = 1_000
+const MAX_PRINTED_ERRORS = 10
 
 /** Returns whether a project's entry point is the output of a build. */
 export function isCompiled(folder: string, entry: string): boolean {
@@ -19,6 +24,30 @@ export function isCompiled(folder: string, entry: string): boolean {
 export function hasBuild(folder: string, { scripts }: Manifest): boolean {
   return BUILD_SCRIPTS.some((name) => name in scripts) || existsSync(join(folder, 'tsconfig.json'))
 }
+
+/** Returns whether the build would write nothing, because Node.js runs the project's TypeScript as it is. */
+export function onlyChecksTypes(folder: string, { scripts }: Manifest): boolean {
+  const file = join(folder, 'tsconfig.json')
+  return (
+    !BUILD_SCRIPTS.some((name) => name in scripts) &&
+    existsSync(file) &&
+    /^[^/\n]*"noEmit"\s*:\s*true/m.test(readFileSync(file, 'utf8'))
+  )
+}
+
+/** Prints a project's type errors once its chaincode runs, so that a reload need not wait for the compiler. */
+export function checkTypesLater({ name, folder, run }: BuildContext): void {
+  checkInstalled(folder, ['typescript'])
+  const errors: string[] = []
+  const onLine = (line: string): void => void (/error TS\d+:/.test(line) && !HARMLESS_ERROR.test(line) && errors.push(line))
+  setTimeout(TYPE_CHECK_DELAY_MS, undefined, { ref: false })
+    .then(() => run(process.execPath, [compilerOf(folder)], { onLine }))
+    .catch(() => {
+      for (const line of errors.slice(0, MAX_PRINTED_ERRORS)) writeLogLine(`[${name}] ${line}`)
+    })
+}
+
+const compilerOf = (folder: string): string => join(findDependency(folder, 'typescript')!, 'bin', 'tsc')
 
 /**
  * Runs the project's build script, or else its TypeScript compiler.
@@ -39,7 +68,7 @@ export async function runOwnBuild({ name, folder, run }: BuildContext, { scripts
     else harmful ??= line
   }
   try {
-    if (script === undefined) await run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')], { onLine })
+    if (script === undefined) await run(process.execPath, [compilerOf(folder)], { onLine })
     else await run('npm', ['run', script, '--silent'], { onLine })
   } catch (error) {
     // The message has only the end of the output, and later errors often follow from the first.
