@@ -5,10 +5,13 @@ import { parseArgs } from 'node:util'
 import { type BenchmarkRow, medianRow, runBenchmark } from '@heddle/testkit/benchmark'
 import { type Figure, optionChecks } from './comparison.ts'
 import { type CostLoad, measureCost, ROUTES } from './cost-round.ts'
+import { FEATURES, onlyFeatures } from './features.ts'
 import { type ProcessLayout, THIS_CHECKOUT } from './network-of-processes.ts'
 
 const USAGE = `usage: npm run bench -- cost [OPTION...]
   --against CHECKOUT  the built checkout to compare with (default: this one, which shows the spread of the measurement)
+  --feature NAME      compare the kernel with one optional feature, or with all, against the kernel alone
+  --node-option TEXT  give this checkout's nodes an option of Node.js, such as --env-file=otel.env
   --route NAME        direct, gateway, connect, or batched for connect() with batched signatures (default: direct)
   --ordering bft      four BFT orderers instead of one Raft orderer
   --rounds N          the number of pairs of new networks (default: 5)
@@ -19,6 +22,8 @@ const USAGE = `usage: npm run bench -- cost [OPTION...]
 const { values: options } = parseArgs({
   options: {
     against: { type: 'string', default: THIS_CHECKOUT },
+    feature: { type: 'string' },
+    'node-option': { type: 'string', multiple: true, default: [] },
     route: { type: 'string', default: 'direct' },
     ordering: { type: 'string', default: 'raft' },
     rounds: { type: 'string', default: '5' },
@@ -44,8 +49,16 @@ const load: CostLoad = {
   // Below the gateway's default limit of 500 concurrent calls.
   inFlight: 400,
 }
-const own: ProcessLayout = { processes: 'each', ordering: `@heddle/consensus-${ordering}`, orderers: ordering === 'bft' ? 4 : 1 }
-const other: ProcessLayout = { ...own, checkout: reference.checkout }
+const layout: ProcessLayout = {
+  processes: 'each',
+  ordering: `@heddle/consensus-${ordering}`,
+  orderers: ordering === 'bft' ? 4 : 1,
+}
+const feature = options.feature && check.choice('feature', options.feature, ['all', ...Object.keys(FEATURES)])
+const only = (checkout: string, kept: readonly string[]) => (feature ? [onlyFeatures(checkout, kept)] : [])
+const added = feature === 'all' ? Object.keys(FEATURES) : [feature ?? '']
+const own: ProcessLayout = { ...layout, nodeOptions: [...only(THIS_CHECKOUT, added), ...options['node-option']] }
+const other: ProcessLayout = { ...layout, checkout: reference.checkout, nodeOptions: only(reference.checkout, []) }
 
 await runBenchmark('cost', async (say) => {
   const pairs: Figure[][][] = []
@@ -74,7 +87,7 @@ function pairedRow(pairs: readonly (readonly Figure[])[]): BenchmarkRow {
     side(0).map((value, round) => value / side(1)[round]!),
   )
   return {
-    ...medianRow(metric, unit, side(0), { name: reference.name, samples: side(1) }),
+    ...medianRow(metric, unit, side(0), { name: feature ? 'the kernel alone' : reference.name, samples: side(1) }),
     ratio: ratios.value,
     ratioSamples: ratios.samples!,
   }

@@ -42,7 +42,7 @@ function row(name: string, baseline: keyof typeof FLOORS, prepare: Prepare): Row
     name,
     baseline,
     sizes: [400, 4_000],
-    isFlat: baseline === 'one query' || baseline === 'starting a network',
+    isFlat: baseline === 'one query' || name.startsWith('migrate'),
     async prepare(input) {
       const local = await input.shared(`${input.size}`, (stack) => filledNetwork({ ...input, stack }))
       return [await prepare(local, input), await FLOORS[baseline](local, input)]
@@ -122,7 +122,7 @@ export default [
   }),
   row('take a snapshot', "the store's iterator", ({ peer, plain }) => async () => {
     await plain.submit('put', 'key0', 'next')
-    assert.equal((await peer.snapshots('main').create()).height, peer.height('main'))
+    assert.equal((await peer.snapshots('main').create()).block, peer.height('main') - 1)
   }),
   row(
     'rebuild the state',

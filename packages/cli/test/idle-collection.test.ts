@@ -10,7 +10,7 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-it('collects once, and only when the process is idle and its heap is small', () => {
+it('collects after the start and after each burst, and only when the process is idle and its heap is small', () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   const debug = vi.fn()
   shrinkHeapWhenIdle({ debug } as unknown as Logger)
@@ -25,4 +25,7 @@ it('collects once, and only when the process is idle and its heap is small', () 
   expect(collectionsAfterMinute(0.2, 40)).toBe(0)
   expect(collectionsAfterMinute(0.005, 500)).toBe(0)
   expect(collectionsAfterMinute(0.005, 40)).toBe(1)
+  // Light traffic must not be interrupted again and again.
+  expect([0.2, 0.005].map((utilization) => collectionsAfterMinute(utilization, 40))).toEqual([1, 1])
+  expect([0.9, 0.2, 0.005, 0.005].map((utilization) => collectionsAfterMinute(utilization, 40))).toEqual([1, 1, 2, 2])
 })

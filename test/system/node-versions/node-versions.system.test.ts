@@ -49,7 +49,7 @@ class SmallNetwork extends NodeProcesses {
   /** Returns the log records of a node's idle collections. */
   async collections(name: string): Promise<{ heapBeforeMiB: number; heapAfterMiB: number }[]> {
     const log = await readFile(join(this.folder, `${name}.log`), 'utf8')
-    return log.match(/^.*"collected the garbage of the start".*$/gm)?.map((line) => JSON.parse(line)) ?? []
+    return log.match(/^.*"collected garbage while idle".*$/gm)?.map((line) => JSON.parse(line)) ?? []
   }
 }
 
