@@ -2,12 +2,12 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
+/** `status` is optional too, but `heddle node start` needs it for its health checks. */
 export const FEATURES = {
   'key-holds': ['KEY_HOLDS'],
   tracing: ['TRACING'],
   'fabric-channels': ['FABRIC_CHANNELS'],
   snapshots: ['SNAPSHOTS'],
-  status: ['PEER_STATUS', 'ORDERER_STATUS'],
   upkeep: ['PEER_NODE_UPKEEP', 'PEER_UPKEEP', 'ORDERER_UPKEEP'],
 }
 

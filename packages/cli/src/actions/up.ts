@@ -216,11 +216,7 @@ function description(
 }
 
 /** Returns the addresses that service plugins report in their status, such as that of the explorer. */
-function serviceUrls({
-  config,
-  peers,
-}: Network): readonly { readonly peer: string; readonly service: string; readonly url: string }[] {
-  if (config.peerServices.length === 0) return []
+function serviceUrls({ peers }: Network): readonly { readonly peer: string; readonly service: string; readonly url: string }[] {
   return peers.flatMap((peer) =>
     peer
       .status()
