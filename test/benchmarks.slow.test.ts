@@ -1,6 +1,8 @@
 // @module-tag extended
 
+import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
+import type { Result } from '../bench/breadth/table.ts'
 import { checkWork, measureCost } from '../bench/gateway/cost-round.ts'
 import { Child } from '../packages/testkit/src/child.ts'
 import { isFull } from './system/support/settings.ts'
@@ -25,6 +27,19 @@ it('the `processes` benchmark goes through all its phases', async ({ skip }) => 
   const measured = rows.filter(({ value }) => value > 0).map(({ metric }) => metric)
   expect(measured).toEqual(expect.arrayContaining(['throughput', 'throughput-cold', 'throughput-gateway', 'p50-lone']))
   if (process.platform === 'linux') expect(measured).toEqual(expect.arrayContaining(['cpu-main-thread', 'peak-memory-peer']))
+}, 300_000)
+
+it('the `breadth` benchmark times rows in two checkouts, and fails with each one above its limit', async ({ skip }) => {
+  skip(process.platform !== 'linux', 'it reads /proc')
+  const breadth = new URL('../bench/breadth/breadth.bench.ts', import.meta.url)
+  const only = 'typed reads, worker|^peer: a range of keys'
+  const against = ['--against', fileURLToPath(new URL('..', import.meta.url)), '--limit', '0.01']
+  const child = Child.node('the benchmark', breadth, ['--only', only, '--rounds', '1', '--json', ...against])
+  const { results } = JSON.parse(await child.waitForLine(undefined, 300_000)) as { results: Result[] }
+  expect(results.map(({ name }) => name)).toEqual(['typed reads, worker', 'a range of keys, connect()'])
+  for (const { small, large } of results) expect(Math.min(small.ratio, large.ratio, large.change!)).toBeGreaterThan(0)
+  expect(await child.exited).toBe(1)
+  expect(child.describeExit()).toContain('typed reads, worker has become slower')
 }, 300_000)
 
 it('the `contention` benchmark reports its workloads', async () => {
@@ -52,7 +67,17 @@ it('the `client` benchmark compares a session with ordinary calls, and with batc
 
 it('the `cost` benchmark compares two networks, and fails above its limit', async () => {
   const cost = new URL('../bench/gateway/cost.bench.ts', import.meta.url)
-  const child = Child.node('the benchmark', cost, ['--rounds', '1', '--turns', '1', '--limit', '0.01', '--json'])
+  const child = Child.node('the benchmark', cost, [
+    '--rounds',
+    '1',
+    '--turns',
+    '1',
+    '--feature',
+    'tracing',
+    '--limit',
+    '0.01',
+    '--json',
+  ])
   const { rows } = JSON.parse(await child.waitForLine(undefined, 300_000)) as { rows: { metric: string; ratio: number }[] }
   for (const metric of process.platform === 'linux' ? ['cpu-nodes', 'allocated-nodes'] : ['allocated-nodes'])
     expect(rows.find((row) => row.metric === metric)?.ratio).toBeGreaterThan(0.1)

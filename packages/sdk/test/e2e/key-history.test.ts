@@ -37,7 +37,7 @@ for (let i = 0; i < VERSIONS; i += 23) await Promise.all(Array.from({ length: 23
 const positions = await index.writes('c', 'k', VERSIONS)
 
 it('reads only a few transactions for a chaincode that wants the last change', async () => {
-  await contract.evaluate('count', '1')
+  for (const _ of ['from the blocks', 'from the cache']) await contract.evaluate('count', '1')
   expect(read).toHaveBeenCalledTimes(4)
   expect(String(await contract.evaluate('count', '1000'))).toBe(`${VERSIONS}`)
 })

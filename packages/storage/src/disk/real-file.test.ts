@@ -34,3 +34,17 @@ it.each([false, true])(
     expect(await readFile(path, 'utf8')).toBe('synced')
   },
 )
+
+it('lets the event loop run during an endless series of small reads', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-read-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const file = await RealFile.open(join(folder, 'log'), true, false)
+  file.append([Uint8Array.from({ length: 256 }, (_, i) => i)])
+  for (let turn = 0, at = 0; turn < 20; turn++) {
+    let hasRun = false
+    setImmediate(() => (hasRun = true))
+    for (; !hasRun; at++) expect([...(await file.read(at % 256, 1))]).toEqual([at % 256])
+  }
+  await file.close()
+  await expect(file.read(0, 1)).rejects.toMatchObject({ code: 'DISK_CLOSED' })
+})
