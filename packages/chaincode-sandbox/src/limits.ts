@@ -3,13 +3,13 @@
 /** The fuel that the host charges for its own work. One unit is about as much work as one bytecode instruction. */
 export const PRICE = {
   /** Any call out of the engine. */
-  hostCall: 200,
+  hostCall: 170,
   /** Each value that enters or leaves the engine, such as a key of a query result. */
   value: 40,
   /** Each byte of such a value. */
   byte: 1,
   /** Each call of the ledger, apart from its arguments and results. */
-  ledgerCall: 5_000,
+  ledgerCall: 4_000,
   /** Each time that the chaincode waits for the ledger, which takes two messages between threads. */
   ledgerWait: 10_000,
   /** A ledger call that may scan the state or run another chaincode. */

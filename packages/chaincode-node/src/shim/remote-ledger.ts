@@ -11,6 +11,8 @@ const MAX_PENDING_PRIVATE_BYTES = 4096
 interface Waiting {
   resolve(value: unknown): void
   reject(error: Error): void
+  /** Set for a private write. */
+  collection?: string
 }
 
 /**
@@ -60,6 +62,7 @@ export class RemoteLedger implements LedgerAccess {
     for (const [number, ok, value] of answers) {
       const waiting = this.waiting.get(number)
       this.waiting.delete(number)
+      if (ok && waiting?.collection !== undefined) this.writable = (this.writable ?? new Set()).add(waiting.collection)
       if (ok) waiting?.resolve(value)
       else waiting?.reject(restoredError(value as PlainError))
     }
@@ -74,12 +77,12 @@ export class RemoteLedger implements LedgerAccess {
   }
 
   putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
-    if (collection !== undefined) return this.writePrivate(collection, key, value.length, 'putState', key, compact(value))
+    if (collection !== undefined) return this.writePrivate(collection, value.length, 'putState', key, compact(value), collection)
     return this.write(key, value.length, 'putState', key, compact(value))
   }
 
   deleteState(key: string, collection?: string): Awaitable<void> {
-    if (collection !== undefined) return this.writePrivate(collection, key, 0, 'deleteState', key)
+    if (collection !== undefined) return this.writePrivate(collection, 0, 'deleteState', key, collection)
     return this.write(key, 0, 'deleteState', key)
   }
 
@@ -89,7 +92,7 @@ export class RemoteLedger implements LedgerAccess {
 
   putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void> {
     if (collection !== undefined)
-      return this.writePrivate(collection, key, name.length + value.length, 'putStateMetadata', key, name, compact(value))
+      return this.writePrivate(collection, name.length + value.length, 'putStateMetadata', key, name, compact(value), collection)
     return this.write(key, name.length + value.length, 'putStateMetadata', key, name, compact(value))
   }
 
@@ -163,17 +166,16 @@ export class RemoteLedger implements LedgerAccess {
 
   private writePrivate(
     collection: string,
-    key: string,
     size: number,
     method: keyof LedgerAccess,
+    key: string,
     ...args: readonly unknown[]
   ): Awaitable<void> {
-    const canHold = size <= MAX_PENDING_PRIVATE_BYTES && this.pending.length < MAX_PENDING_PRIVATE_WRITES
-    if (canHold && this.writable?.has(collection)) return this.write(key, size, method, ...args, collection)
-    return this.request(method, ...args, collection).then(() => {
-      this.writable ??= new Set()
-      this.writable.add(collection)
-    })
+    if (this.writable?.has(collection) && size <= MAX_PENDING_PRIVATE_BYTES && this.pending.length < MAX_PENDING_PRIVATE_WRITES)
+      return this.write(key, size, method, key, ...args)
+    const written = this.request<void>(method, key, ...args)
+    this.waiting.get(this.count)!.collection = collection
+    return written
   }
 
   private write(key: string, size: number, method: keyof LedgerAccess, ...args: readonly unknown[]): Awaitable<void> {

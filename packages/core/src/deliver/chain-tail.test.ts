@@ -128,9 +128,9 @@ it.each(['the tail', 'the store'])('gives clients few old blocks in a turn, alth
   }
   const replays = [...Array.from({ length: 200 }, () => replay('Flooder')), replay('Other')]
   for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
-  // Each stream has its first block at once, and then about 64 blocks go out in a turn.
-  expect(counts.Flooder).toBeGreaterThan(200 + 10 * 32)
-  expect(counts.Flooder).toBeLessThanOrEqual(200 + 10 * 64)
+  // Each stream has its first block at once, and then about 256 blocks go out in a turn.
+  expect(counts.Flooder).toBeGreaterThan(200 + 10 * 128)
+  expect(counts.Flooder).toBeLessThanOrEqual(200 + 10 * 256)
   expect(counts.Other).toBeGreaterThanOrEqual(8)
   await Promise.all(replays)
   expect(counts).toEqual({ Flooder: 10_000, Other: 50 })

@@ -34,4 +34,4 @@ export function tipBytes({ consenters, maxSignatureBytes }: ChannelConfig): numb
 export const MAX_REPLAYED_BYTES = 4 * 1024 * 1024
 export const REPLAY_TURN_BYTES = 256 * 1024
 /** What each of those blocks counts beyond its size. */
-export const REPLAY_OVERHEAD_BYTES = 4 * 1024
+export const REPLAY_OVERHEAD_BYTES = 16 * 1024
