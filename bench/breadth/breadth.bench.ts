@@ -23,7 +23,7 @@ It needs Linux. Fabric is a baseline if its programs are on the PATH, or in the 
 
 /** How long a turn repeats its work. A longer warm-up gives V8 time to compile. */
 const TURN_MS = 100
-const WARM_UP_MS = 400
+const WARM_UP_MS = 300
 const REPLY_TIMEOUT_MS = 1_800_000
 
 const { values: options } = parseArgs({

@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import type { Random } from '@heddle/api/utilities'
 import type { defineContract } from '@heddle/contract'
 import type { Contract } from '@heddle/sdk'
+import { freePorts } from '@heddle/testkit'
+import { Child } from '../../../packages/testkit/src/child.ts'
 import { localNetwork } from '../local-network.ts'
 import { answers, type Input, inFlight, type Row, textOf } from '../row.ts'
 
@@ -51,17 +53,30 @@ function typed(name: string, runtime: string, sizes: Row['sizes'], call: Call, c
 const read: Call = (contract, ids) => contract.evaluate('read', ids)
 const insert: Call = (contract, _, { random, size }) => contract.submit('insert', JSON.stringify(assetsOf(random, size)))
 
-function runtime(name: string, chaincode: { readonly module: string; readonly runtime: string }, baseline: string): Row {
+type Deployed = { readonly module?: string; readonly runtime?: string; readonly server?: string }
+
+/** Starts the plain chaincode on fabric-shim's server, which speaks the same protocol as chaincode in Go or Java. */
+async function server({ stack, project }: Input): Promise<Deployed> {
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const script = new URL('../../../test/system/fabric/chaincode-server.ts', import.meta.url)
+  const options = { env: { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' } }
+  await stack.use(Child.node('the server', script, ['other', address, join(project, 'functions.mjs')], options)).waitForLine()
+  return { server: address }
+}
+
+function runtime(name: string, deploy: (input: Input) => Deployed | Promise<Deployed>, baseline: string): Row {
   return {
     name: `reads in one call, ${name}`,
     baseline: `the stub, ${baseline}`,
     sizes: [2, 20],
     async prepare(input) {
+      const chaincode = await deploy(input)
       const { gateway, plain } = await localNetwork(input, {
-        chaincodes: { plain: { module: './plain.mjs', runtime: baseline }, other: chaincode },
+        chaincodes: { plain: { module: './plain.mjs', runtime: baseline }, other: chaincode as never },
       })
       const on = async (contract: Contract) => {
-        if (chaincode.module === './plain.mjs' || contract === plain) await contract.submit('putMany', 'key', `${input.size}`)
+        if (chaincode.module !== './fabric-contract.cjs' || contract === plain)
+          await contract.submit('putMany', 'key', `${input.size}`)
         return () => inFlight(20, 4, () => answers(input.size, contract.evaluate('getMany', 'key', `${input.size}`)))
       }
       return [await on(gateway.contract('other')), await on(plain)]
@@ -123,6 +138,7 @@ export default [
       return [changes, writes]
     },
   },
-  ...['worker', 'process', 'sandbox'].map((name) => runtime(name, { module: './plain.mjs', runtime: name }, 'inline')),
-  runtime("Fabric's shim", { module: './fabric-contract.cjs', runtime: 'worker' }, 'worker'),
+  ...['worker', 'process', 'sandbox'].map((name) => runtime(name, () => ({ module: './plain.mjs', runtime: name }), 'inline')),
+  runtime('an external server', server, 'process'),
+  runtime("Fabric's shim", () => ({ module: './fabric-contract.cjs', runtime: 'worker' }), 'worker'),
 ] satisfies Row[]
