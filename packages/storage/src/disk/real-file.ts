@@ -23,8 +23,11 @@ const SMALL_READ_BYTES = 64 << 10
 /** How long small reads stay on the calling thread after one has gone through the pool, and so has let the event loop run. */
 const DIRECT_READS_MS = 2
 
-/** Shared by all files, so that many readers together cannot block the event loop for longer. */
-let directReadsEnd = 0
+/** After a direct read that had to wait for the disk, the pool does all reads for this many times as long. */
+const SLOW_READ_BACKOFF = 10
+
+/** When direct reads are allowed. All files share it, so that many readers together cannot block the event loop for longer. */
+const direct = { from: 0, until: 0 }
 
 /**
  * A DiskFile on the real file system.
@@ -104,16 +107,12 @@ export class RealFile implements DiskFile {
     if (!this.isOpen) return Promise.reject(this.closed())
     if (offset < 0 || length < 0 || offset + length > this.byteLength) return Promise.reject(this.short(offset, length))
     const buffer = scratch?.subarray(0, length) ?? Buffer.allocUnsafeSlow(length)
-    const startedAt = performance.now()
-    if (length <= SMALL_READ_BYTES && startedAt < directReadsEnd && this.readDirectly(buffer, offset))
-      return Promise.resolve(buffer)
+    if (length <= SMALL_READ_BYTES && this.readDirectly(buffer, offset)) return Promise.resolve(buffer)
     this.reads++
     const reading = new Promise<Uint8Array>((resolve, reject) => {
       const more = (done: number): void => {
         if (done === length) {
-          // A read that took long shows a slow disk or a busy event loop.
-          const now = performance.now()
-          if (length > 0 && now - startedAt < DIRECT_READS_MS) directReadsEnd = now + DIRECT_READS_MS
+          if (length > 0) direct.until = performance.now() + DIRECT_READS_MS
           resolve(buffer)
           return
         }
@@ -239,10 +238,15 @@ export class RealFile implements DiskFile {
     }
   }
 
-  /** Returns false after an error or a partial read, which the pool then repeats and reports. */
+  /** Returns false if the pool must do the read, also after an error or a partial read, which it then reports. */
   private readDirectly(buffer: Uint8Array, offset: number): boolean {
+    const startedAt = performance.now()
+    if (startedAt < direct.from || startedAt > direct.until) return false
     try {
-      return readSync(this.fd, buffer, 0, buffer.length, offset) === buffer.length
+      const count = readSync(this.fd, buffer, 0, buffer.length, offset)
+      const took = performance.now() - startedAt
+      if (took > DIRECT_READS_MS / 2) direct.from = startedAt + SLOW_READ_BACKOFF * took
+      return count === buffer.length
     } catch {
       return false
     }
