@@ -9,7 +9,8 @@ import { answers, type Input, inFlight, type Row, textOf } from '../row.ts'
 const SERVERS = { postgres: startPostgres, couchdb: startCouchDb }
 type Store = 'level' | 'memory' | keyof typeof SERVERS
 const PER_OWNER = 20
-const SIZES = [2_000, 20_000] as const
+/** CouchDB takes minutes to store and index 20,000 documents. */
+const sizesOf = (store: Store): Row['sizes'] => (store === 'couchdb' ? [400, 4_000] : [2_000, 20_000])
 
 async function stateDbOf({ shared, random }: Input, store: Store): Promise<NonNullable<NetworkOptions['stateDb']>> {
   if (store === 'level' || store === 'memory') return store
@@ -47,7 +48,7 @@ function selecting(name: string, store: Store, count: number, selectorOf: (owner
   return {
     name: `${name}, ${store}`,
     baseline: 'one $eq for each value',
-    sizes: SIZES,
+    sizes: sizesOf(store),
     isFlat: true,
     async prepare(input) {
       const { find } = await documents(input, store)
@@ -70,7 +71,7 @@ function scanning(
   return {
     name: `${name}, ${store}`,
     baseline: parses ? "the store's iterator and JSON.parse" : "the store's iterator",
-    sizes: SIZES,
+    sizes: sizesOf(store),
     async prepare(input) {
       const local = await documents(input, store)
       async function scan(): Promise<void> {
