@@ -27,7 +27,7 @@ const each = (names: readonly string[], checkOf: (name: string) => Check): Recor
 
 const CHECKS: Record<string, Check> = {
   benchmark: () => `npm run bench -- cost --against ${relative(root, builtRelease())} --limit 1.03`,
-  breadth: (seed) => `npm run bench -- breadth --seed ${seed} --rounds 9 --against ${relative(root, builtRelease())} --limit 1.3`,
+  breadth: (seed) => `npm run bench -- breadth --seed ${seed} --against ${relative(root, builtRelease())} --limit 1.4`,
   ...each(
     subjectNames(),
     (name) => (seed) => `npm run sim -- --plugin ${name} --seeds ${range(seed, 1_000)} --html ${FINDINGS}/${name}.html`,

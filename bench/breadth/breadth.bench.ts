@@ -13,6 +13,7 @@ import { type Figures, type Result, slowerRows, tableOf } from './table.ts'
 
 const USAGE = `usage: npm run bench -- breadth [OPTION...]
   --only PATTERN      the rows whose "FILE: NAME" matches a regular expression (default: all)
+  --list              print those names, and time nothing
   --seed TEXT         determines the inputs (default: a new one)
   --rounds N          the turns of each row and its baseline (default: 5)
   --against CHECKOUT  also time the rows in another built checkout
@@ -24,11 +25,13 @@ It needs Linux. Fabric is a baseline if its programs are on the PATH, or in the 
 /** How long a turn repeats its work. A longer warm-up gives V8 time to compile. */
 const TURN_MS = 100
 const WARM_UP_MS = 300
+const CONFIRMING_ROUNDS = 5
 const REPLY_TIMEOUT_MS = 1_800_000
 
 const { values: options } = parseArgs({
   options: {
     only: { type: 'string', default: '' },
+    list: { type: 'boolean' },
     seed: { type: 'string', default: `${randomInt(1e6)}` },
     rounds: { type: 'string', default: '5' },
     against: { type: 'string' },
@@ -56,7 +59,7 @@ function measurer(checkout: string, file: string) {
 }
 type Measurer = ReturnType<typeof measurer>
 
-async function measure(row: string, size: number, own: Measurer, other: Measurer | undefined): Promise<Figures> {
+async function measure(row: string, size: number, rounds: number, own: Measurer, other: Measurer | undefined): Promise<Figures> {
   await own.ask({ kind: 'prepare', row, size })
   const turns = [0, 1].map((side) => (forMs: number) => own.ask<number>({ kind: 'time', side, forMs }))
   try {
@@ -86,17 +89,28 @@ for (const file of readdirSync(new URL('rows', import.meta.url))) {
   const rows = (await own.ask<Row[]>({ kind: 'list' })).filter(({ name }) =>
     new RegExp(options.only).test(`${file.replace('.ts', '')}: ${name}`),
   )
+  if (options.list) {
+    for (const { name } of rows) process.stdout.write(`${file.replace('.ts', '')}: ${name}\n`)
+    continue
+  }
   await using other = reference !== undefined && rows.length > 0 ? measurer(reference.checkout, file) : undefined
   for (const { name, baseline, sizes, isFlat = false } of rows)
     try {
-      const [small, large] = [await measure(name, sizes[0], own, other), await measure(name, sizes[1], own, other)]
-      results.push({ name, baseline, isFlat, small, large })
-      say(`${name}: ${small.ratio.toFixed(2)} and ${large.ratio.toFixed(2)} times ${baseline}`)
+      const both = async (count: number): Promise<Result> => {
+        const small = await measure(name, sizes[0], count, own, other)
+        return { name, baseline, isFlat, small, large: await measure(name, sizes[1], count, own, other) }
+      }
+      let result = await both(rounds)
+      // Among so many rows, some exceed the limit by chance.
+      if (slowerRows([result], limit).length > 0) result = await both(CONFIRMING_ROUNDS * rounds)
+      results.push(result)
+      say(`${name}: ${result.small.ratio.toFixed(2)} and ${result.large.ratio.toFixed(2)} times ${baseline}`)
     } catch (error) {
       failed.push(name)
       say(`${name} has failed: ${(error as Error).message}`)
     }
 }
+if (options.list) process.exit()
 if (results.length + failed.length === 0) check.refuse(`--only ${options.only} matches no row`)
 process.stdout.write(options.json ? `${JSON.stringify({ seed: options.seed, results })}\n` : tableOf(results, reference?.name))
 const problems = [...failed.map((name) => `${name} has failed`), ...slowerRows(results, limit)]

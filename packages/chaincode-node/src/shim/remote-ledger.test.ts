@@ -13,14 +13,22 @@ function connected() {
   return { ledger, messages }
 }
 
-it('awaits only the first write to a collection, and holds a bounded number of the others', async () => {
+it('awaits only the first write to a collection, until the call has written much', async () => {
   const { ledger, messages } = connected()
-  for (let i = 0; i < 300; i++) await ledger.putState(`k${i}`, new Uint8Array(10), 'shared')
-  await ledger.putState('large', new Uint8Array(5000), 'shared')
-  await ledger.deleteState('k1', 'shared')
-  expect(messages).toEqual([1, 257, 43])
-  expect(ledger.finish()).toEqual([[0, 'deleteState', 'k1', 'shared']])
+  for (let i = 0; i < 1000; i++) await ledger.putState(`k${i}`, new Uint8Array(10), 'shared')
+  expect(messages).toEqual([1])
   expect(() => ledger.deleteState('', 'shared')).toThrow('must not be empty')
+  await ledger.putState('large', new Uint8Array(2 ** 20), 'shared')
+  await ledger.deleteState('k1', 'shared')
+  expect(messages).toEqual([1, 1000, 1])
+})
+
+it('counts public writes toward that size', async () => {
+  const { ledger, messages } = connected()
+  await ledger.deleteState('k', 'shared')
+  await ledger.putState('large', new Uint8Array(2 ** 20))
+  await ledger.deleteState('k', 'shared')
+  expect(messages).toEqual([1, 2])
 })
 
 it('lets the chaincode catch the refusal of each write to another collection', async () => {

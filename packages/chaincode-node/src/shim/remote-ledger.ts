@@ -4,9 +4,12 @@ import { defaultSimulationLimits, type SimulationLimits } from '@heddle/api/inte
 import type { Awaitable } from '@heddle/api/utilities'
 import { compact, type LedgerOperation, type LedgerReply, type PlainError, restoredError } from './ledger-messages.ts'
 
-/** The private writes that a runtime with little memory has to hold at once: their number, and the size of each. */
-const MAX_PENDING_PRIVATE_WRITES = 256
-const MAX_PENDING_PRIVATE_BYTES = 4096
+/**
+ * Private writes are awaited again once a call has written this much, so that chaincode can catch the error of a transaction that is too
+ * large, and a runtime with little memory holds few of them.
+ */
+const MAX_UNAWAITED_BYTES = 1024 * 1024
+const WRITE_OVERHEAD_BYTES = 128
 
 interface Waiting {
   resolve(value: unknown): void
@@ -33,6 +36,7 @@ export class RemoteLedger implements LedgerAccess {
   private count = 0
   private scheduled = false
   private awaitsWrites: boolean
+  private unawaitedBytes = MAX_UNAWAITED_BYTES
   /** The collections that have accepted a write. */
   private writable: Set<string> | undefined
 
@@ -171,8 +175,8 @@ export class RemoteLedger implements LedgerAccess {
     key: string,
     ...args: readonly unknown[]
   ): Awaitable<void> {
-    if (this.writable?.has(collection) && size <= MAX_PENDING_PRIVATE_BYTES && this.pending.length < MAX_PENDING_PRIVATE_WRITES)
-      return this.write(key, size, method, key, ...args)
+    if (this.writable?.has(collection) && size < this.unawaitedBytes) return this.write(key, size, method, key, ...args)
+    this.unawaitedBytes -= size
     const written = this.request<void>(method, key, ...args)
     this.waiting.get(this.count)!.collection = collection
     return written
@@ -181,6 +185,7 @@ export class RemoteLedger implements LedgerAccess {
   private write(key: string, size: number, method: keyof LedgerAccess, ...args: readonly unknown[]): Awaitable<void> {
     if (this.awaitsWrites) return this.request(method, ...args)
     checkWritten(key, size, this.limits)
+    this.unawaitedBytes -= key.length + size + WRITE_OVERHEAD_BYTES
     this.enqueue(method, ...args)
   }
 }

@@ -26,13 +26,13 @@ export interface BuildContext extends Project {
    * Runs a build tool as the configured user, without a shell, and resolves to its standard output. The tool does not
    * outlive the peer.
    *
-   * @param options `cwd` defaults to the project's folder; `env` is added to the build environment; `onLine` sees all output
+   * @param options `cwd` defaults to the project's folder; `env` is added to the build environment; `onLine` sees all output; `signal` ends the tool
    * @throws Error with the end of the tool's output if it fails, or with the remedy if it is not installed
    */
   run(
     command: string,
     args: readonly string[],
-    options?: Pick<Partial<Launch>, 'cwd' | 'env'> & { onLine?(line: string): void },
+    options?: Pick<Partial<Launch>, 'cwd' | 'env'> & { onLine?(line: string): void; readonly signal?: AbortSignal },
   ): Promise<string>
   /**
    * Call this before a step that runs the project's own code without confinement.

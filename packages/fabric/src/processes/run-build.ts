@@ -34,10 +34,10 @@ export async function runBuild(builder: Builder, project: Project, { account, cl
   const timer = clock.setTimer(options.buildTimeout, () =>
     timeout.abort(new Error(`the build exceeded ${options.buildTimeout} ms (processChaincode.options.buildTimeout)`)),
   )
-  const aborted = AbortSignal.any([signal, timeout.signal])
   const environment = buildEnvironment(options, account?.home)
 
-  const run: BuildContext['run'] = async (command, args, { cwd = folder, env, onLine } = {}) => {
+  const run: BuildContext['run'] = async (command, args, { cwd = folder, env, onLine, signal: own } = {}) => {
+    const aborted = AbortSignal.any([signal, timeout.signal, ...(own ? [own] : [])])
     aborted.throwIfAborted()
     let output = ''
     const child = new Child({

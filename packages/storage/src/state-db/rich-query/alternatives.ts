@@ -94,9 +94,10 @@ const FINAL = /[ -~]|(?![иИ])(?=\p{L})[\p{sc=Latn}\p{sc=Grek}\p{sc=Cyrl}\p{sc=
  */
 export function stablePrefix(text: string): string {
   const characters = [...text.slice(0, MAX_STORE_CONDITION_CHARS)]
-  return characters
-    .slice(0, characters.findLastIndex((each) => FINAL.test(each) && !/\p{M}/u.test(each.normalize('NFD'))) + 1)
-    .join('')
+  const baseOf = (character: string): string =>
+    /\p{M}/u.test(character.normalize('NFD')) ? character.normalize('NFD')[0]! : character
+  const last = characters.findLastIndex((each) => FINAL.test(baseOf(each)))
+  return last === -1 ? '' : characters.slice(0, last).join('') + baseOf(characters[last]!)
 }
 
 /** Returns a text with which all matches of a regular expression start, which may be empty. */

@@ -114,6 +114,7 @@ it.each([
   [{ selector: { owner: { $beginsWith: 'owner 39' } } }, 110],
   [{ selector: { owner: { $regex: '^owner 39.*' } } }, 110],
   [{ selector: { owner: { $in: [] } } }, 0],
+  [{ selector: { owner: { $beginsWith: 'É' } } }, 0],
 ])('examines only the results of %j', async (query, count) => {
   expect(await pages('plain', query, 1000)).toMatchObject({ keys: { length: count }, examined: count })
 })
@@ -133,6 +134,20 @@ it('leaves an index after one turn if it has most of the values', async () => {
   expect([count, next.mock.calls.length]).toEqual([4000, 1])
 })
 
+it.each([[[]], [['size']]])('scans a small state rather than the ranges of a long list (sort: %j)', async (sort) => {
+  const scan = vi.fn(() => ({ next: () => [], close() {} }))
+  const source = {
+    indexes: [new OrderedIndex(INDEXES[1]!)],
+    scan,
+    getMany: () => [],
+    range: (start: string) => db.range('odd', start, ''),
+  }
+  const query = { selector: { owner: { $in: Array.from({ length: 5000 }, (_, i) => i + 10) } }, sort }
+  const candidates = findInIndexes(source, parseQuery(JSON.stringify(query)), undefined)!
+  while ((await candidates.next(256)).length > 0);
+  expect(scan.mock.calls.length).toBeLessThan(100)
+})
+
 it('bounds a prefix only by characters that form no contraction with a following mark', () => {
   const characters = Array.from({ length: 0xad00 }, (_, unit) => String.fromCharCode(unit))
   const outside = characters
@@ -140,7 +155,10 @@ it('bounds a prefix only by characters that form no contraction with a following
     .filter((each) => stablePrefix(each) !== '')
     .flatMap((start) =>
       [...'\u00b7\u0300\u0301\u0304\u0306\u0308\u030a\u030b\u0338\u0345\u3099\u309a\u30fc\u1161\u11a8']
-        .filter((mark) => compareJson(start, start + mark) > 0 || compareJson(start + mark, start + LAST) > 0)
+        .filter(
+          (mark) =>
+            compareJson(stablePrefix(start), start + mark) > 0 || compareJson(start + mark, stablePrefix(start) + LAST) > 0,
+        )
         .map((mark) => start + mark),
     )
   expect(outside).toEqual([])

@@ -27,9 +27,11 @@ export interface IndexedSource {
   range(start: string): StateIterator
 }
 
-/** The rows and values that `KeyOrder` reads in each turn. They cost about the same. */
-const ROWS_PER_TURN = 1024
+/** The values that `KeyOrder` reads in a turn, and the rows that cost about as much as one of them. */
 const VALUES_PER_TURN = 256
+const ROWS_PER_VALUE = 4
+/** Enough to finish a narrow search in the first turn, even for a small page. */
+const MIN_ROWS_PER_TURN = 192
 
 /** Starting the scan of a range costs about as much as reading this many rows. */
 const ROWS_PER_RANGE = 32
@@ -57,8 +59,9 @@ export function findInIndexes(source: IndexedSource, query: JsonQuery, after: Qu
           indexRange(plan, query, after),
           ranges.map(({ range }) => range),
         ).map((range) => ({ index: plan.index, range }))
+  const mayBeWorseThanScan = !plans.every(isBounded) || searches.length * ROWS_PER_RANGE > MIN_ROWS_PER_TURN
   if (query.sort.length === 0 && !plan?.tiesByKey) return new KeyOrder(name, source, searches, after?.key)
-  if (plan === undefined || (plan.sorted === undefined && !plans.every(isBounded)))
+  if (plan === undefined || (plan.sorted === undefined && mayBeWorseThanScan))
     return new KeyOrder(name, source, searches, undefined)
   const { sorted, tiesByKey } = plan
   const rows = new Rows(source, searches)
@@ -72,7 +75,7 @@ export function findInIndexes(source: IndexedSource, query: JsonQuery, after: Qu
         const found = await load(source, keys, count)
         if (found.length > 0) return found
         for (const { key } of await rows.next(count)) keys.push(key)
-        if (keys.length === 0) return []
+        if (keys.length === 0 && rows.isDone) return []
       }
     },
     close: () => rows.close(),
@@ -84,7 +87,7 @@ function isBounded({ fixed, bounded }: IndexPlan): boolean {
 }
 
 /** Scans several ranges, one after the other. */
-class Rows implements IndexScan {
+class Rows {
   /** The work so far, in rows. */
   cost = 0
   private started = 0
@@ -95,19 +98,22 @@ class Rows implements IndexScan {
     private readonly searches: readonly Search[],
   ) {}
 
+  get isDone(): boolean {
+    return this.current === undefined && this.started === this.searches.length
+  }
+
+  /** Returns the next rows of one range, or none at its end. */
   async next(count: number): Promise<readonly { readonly key: string }[]> {
-    while (this.current !== undefined || this.started < this.searches.length) {
-      if (this.current === undefined) {
-        const { index, range } = this.searches[this.started++]!
-        this.current = this.source.scan(index, range)
-        this.cost += ROWS_PER_RANGE
-      }
-      const rows = await this.current.next(count)
-      this.cost += rows.length
-      if (rows.length > 0) return rows
-      await this.close()
+    if (this.isDone) return []
+    if (this.current === undefined) {
+      const { index, range } = this.searches[this.started++]!
+      this.current = this.source.scan(index, range)
+      this.cost += ROWS_PER_RANGE
     }
-    return []
+    const rows = await this.current.next(count)
+    this.cost += rows.length
+    if (rows.length === 0) await this.close()
+    return rows
   }
 
   async close(): Promise<void> {
@@ -161,7 +167,8 @@ class KeyOrder implements Candidates {
     for (;;) {
       let found: readonly KeyedValue[] = await load(this.source, this.keys, count)
       if (found.length > 0 || this.isLastPass) return found
-      if (!this.isDense && (await this.collect())) continue
+      if (!this.isDense && (await this.collect(Math.max(MIN_ROWS_PER_TURN, ROWS_PER_VALUE * Math.min(count, VALUES_PER_TURN)))))
+        continue
       this.values ??= this.source.range(this.last === undefined ? '' : `${this.last}\0`)
       found = await this.values.next(Math.min(count, VALUES_PER_TURN))
       this.last = found.at(-1)?.key ?? this.last
@@ -188,14 +195,14 @@ class KeyOrder implements Candidates {
   }
 
   /** Reads one turn of rows. Returns true if that finished the pass. */
-  private async collect(): Promise<boolean> {
+  private async collect(turn: number): Promise<boolean> {
     const isAhead = (key: string): boolean => this.last === undefined || compareUtf8(key, this.last) > 0
     this.rows ??= new Rows(this.source, this.searches)
     const scan = this.rows
-    for (const end = scan.cost + ROWS_PER_TURN; scan.cost < end; ) {
-      const rows = await scan.next(ROWS_PER_TURN)
+    for (const end = scan.cost + turn; scan.cost < end; ) {
+      const rows = await scan.next(turn)
       for (const { key } of rows) if (isAhead(key)) this.collected.add(key)
-      if (rows.length > 0) continue
+      if (!scan.isDone) continue
       const { items, isComplete } = this.collected.take()
       // A value can be in the ranges of several indexes.
       this.keys = [...new Set(items)].filter(isAhead)

@@ -59,6 +59,7 @@ it('only prints the type errors of a project that emits nothing', async () => {
     for (const line of [UNUSED, TYPE]) options?.onLine?.(line)
     throw new Error('tsc exited with status 2')
   }
+  checkTypesLater({ name: 'outdated', folder, run } as Partial<BuildContext> as BuildContext)
   checkTypesLater({ name: 'cc', folder, run } as Partial<BuildContext> as BuildContext)
   expect(await printed.promise).toContain(`[cc] ${TYPE}`)
 })

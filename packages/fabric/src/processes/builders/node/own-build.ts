@@ -14,6 +14,8 @@ const HARMLESS_ERROR = /error TS(6133|6138|6192|6196|6198|6199|6205):|(^|[/\\])n
 /** The chaincode's processes start in this time, and the compiler would compete with them for the cores. */
 const TYPE_CHECK_DELAY_MS = 1_000
 const MAX_PRINTED_ERRORS = 10
+/** The newest type check of each folder, which the next one ends. */
+const typeChecks = new Map<string, AbortController>()
 
 /** Returns whether a project's entry point is the output of a build. */
 export function isCompiled(folder: string, entry: string): boolean {
@@ -38,11 +40,16 @@ export function onlyChecksTypes(folder: string, { scripts }: Manifest): boolean 
 /** Prints a project's type errors once its chaincode runs, so that a reload need not wait for the compiler. */
 export function checkTypesLater({ name, folder, run }: BuildContext): void {
   checkInstalled(folder, ['typescript'])
+  typeChecks.get(folder)?.abort()
+  const outdated = new AbortController()
+  const { signal } = outdated
+  typeChecks.set(folder, outdated)
   const errors: string[] = []
   const onLine = (line: string): void => void (/error TS\d+:/.test(line) && !HARMLESS_ERROR.test(line) && errors.push(line))
-  setTimeout(TYPE_CHECK_DELAY_MS, undefined, { ref: false })
-    .then(() => run(process.execPath, [compilerOf(folder)], { onLine }))
+  setTimeout(TYPE_CHECK_DELAY_MS, undefined, { ref: false, signal })
+    .then(() => run(process.execPath, [compilerOf(folder)], { onLine, signal }))
     .catch(() => {
+      if (signal.aborted) return
       for (const line of errors.slice(0, MAX_PRINTED_ERRORS)) writeLogLine(`[${name}] ${line}`)
     })
 }
