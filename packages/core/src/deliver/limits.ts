@@ -32,6 +32,6 @@ export function tipBytes({ consenters, maxSignatureBytes }: ChannelConfig): numb
 
 /** The old blocks that clients get in one turn of the event loop: all of them together, and each of their streams. */
 export const MAX_REPLAYED_BYTES = 4 * 1024 * 1024
-export const REPLAY_TURN_BYTES = 256 * 1024
+export const REPLAY_TURN_BYTES = 512 * 1024
 /** What each of those blocks counts beyond its size. */
 export const REPLAY_OVERHEAD_BYTES = 16 * 1024

@@ -1,17 +1,23 @@
 import { type BlockStore, BlockStoreError } from '@heddle/api/block-store'
 import type { Block } from '@heddle/api/ledger'
 import type { Disk, Logger } from '@heddle/api/utilities'
-import { displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { BoundedMap, displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { LRUCache } from 'lru-cache'
 import type { BlockIndex } from './block-index.ts'
 import { envelopeLength, readEnvelope } from './envelope-table.ts'
-import { asDamage, openSegment, readBlock, type Segment, segmentPath } from './segment.ts'
+import { FRAME_HEADER_BYTES } from './frame.ts'
+import { asDamage, type BlockLocation, openSegment, readBlock, readFollowing, type Segment, segmentPath } from './segment.ts'
 
 /** The number of earlier files that stay open for reading. */
 const MAX_OPEN_FILES = 16
 /** A repair finds the neighbors of a damaged block by itself. */
 const MAX_KNOWN_DAMAGE = 1000
 const CHUNK_BYTES = 1 << 20
+/** A stalled stream keeps this much in memory through its last block, and no budget counts it. */
+const READ_AHEAD_BYTES = 64 << 10
+const MAX_BLOCKS_AHEAD = 256
+/** The most readers that are recognized as reading one block after the other. */
+const MAX_SERIES = 64
 
 export interface BlockReaderDeps {
   readonly disk: Disk
@@ -35,6 +41,10 @@ export class BlockReader {
     max: MAX_OPEN_FILES,
     dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
   })
+  /** Small blocks that a replay will ask for next. Each is handed out once, and stays out of the cache. */
+  private readonly ahead = new BoundedMap<number, Block>(MAX_BLOCKS_AHEAD)
+  /** The numbers that follow the latest reads. */
+  private readonly expected = new BoundedMap<number, true>(MAX_SERIES)
   private readonly damaged = new Map<number, string>()
   /** Resolves when the last change of the blocks' places has ended. */
   private moved = Promise.resolve()
@@ -55,6 +65,8 @@ export class BlockReader {
   get(number: number, use: 'keep' | 'once' = 'keep'): Promise<Block> | Block {
     const known = this.cache.get(number) ?? this.reading.get(number)
     if (known !== undefined) return known
+    const next = this.ahead.get(number)
+    if (next !== undefined && this.ahead.delete(number)) return next
     const reading = this.read(number, use).finally(() => this.reading.delete(number))
     this.reading.set(number, reading)
     return reading
@@ -126,6 +138,7 @@ export class BlockReader {
 
   /** Runs a task during which the index and the files disagree. Reads that fail meanwhile are repeated afterward. */
   moving(task: () => Promise<void>): Promise<void> {
+    this.ahead.clear()
     const moving = task()
     this.moved = moving.catch(() => {})
     return moving
@@ -134,6 +147,7 @@ export class BlockReader {
   repaired(number: number): void {
     this.damaged.delete(number)
     this.cache.delete(number)
+    this.ahead.delete(number)
   }
 
   async close(): Promise<void> {
@@ -148,12 +162,33 @@ export class BlockReader {
       try {
         const block = await this.load(number, use === 'scrub')
         if (use === 'scrub') this.damaged.delete(number)
-        if (use === 'keep') this.cache.set(number, block.undecoded(), { size: this.deps.index.block(number)?.length ?? 1 })
+        const location = use === 'keep' ? this.deps.index.block(number) : undefined
+        if (location === undefined) return block
+        this.cache.set(number, block.undecoded(), { size: location.length })
+        // The read of the block itself reports whatever goes wrong here.
+        const count = this.expected.delete(number) ? await this.readAhead(number, location).catch(() => 0) : 0
+        this.expected.set(number + count + 1, true)
         return block
       } catch (error) {
         if (this.moved === moved) throw this.failed(number, error)
       }
     }
+  }
+
+  /** Reads the small blocks after one, which spares each of them a lookup in the index and a read. Returns their count. */
+  private async readAhead(number: number, { segment, offset, length }: BlockLocation): Promise<number> {
+    if (length > READ_AHEAD_BYTES / 4) return 0
+    const { moved } = this
+    const found = await readFollowing(
+      await this.segment(segment),
+      offset + FRAME_HEADER_BYTES + length,
+      number + 1,
+      READ_AHEAD_BYTES,
+    )
+    const last = this.deps.index.block(number + found.length)
+    if (this.moved !== moved || last?.segment !== segment || last.offset !== found.at(-1)?.offset) return 0
+    for (const { block } of found) this.ahead.set(block.number, block)
+    return found.length
   }
 
   /** Otherwise only the client that asked for a damaged block would learn of it. */

@@ -146,6 +146,26 @@ export async function readBlock(segment: Segment, { offset, length }: BlockLocat
   return decodeBlock(segment, offset, number, frame.subarray(FRAME_HEADER_BYTES))
 }
 
+/**
+ * Reads the blocks that follow each other from an offset on, as far as they are durable, intact and within `maxBytes`.
+ *
+ * @param number the number of the first one
+ */
+export async function readFollowing(segment: Segment, offset: number, number: number, maxBytes: number) {
+  const bytes = asBuffer(await segment.file.read(offset, Math.max(0, Math.min(maxBytes, segment.file.durableSize - offset))))
+  const layout = blockFrames(segment.salt)
+  const found: { readonly block: Block; readonly offset: number }[] = []
+  for (let at = 0; at + FRAME_HEADER_BYTES <= bytes.length; ) {
+    const header = decodeFrameHeader(layout, bytes.subarray(at), offset + at)
+    const end = at + FRAME_HEADER_BYTES + (header?.length ?? 0)
+    if (header?.number !== number + found.length || end > bytes.length || !layout.isIntact(bytes.subarray(at, end))) break
+    const block = decodeBlock(segment, offset + at, header.number, bytes.subarray(at + FRAME_HEADER_BYTES, end))
+    found.push({ block, offset: offset + at })
+    at = end
+  }
+  return found
+}
+
 /** Decodes the body of an intact frame. */
 export function decodeBlock(segment: Segment, offset: number, number: number, body: Uint8Array): Block {
   let block: Block
