@@ -1,9 +1,10 @@
 // Serves the chaincode to any number of peers. The arguments are its package ID, its address, and optionally another module with its functions.
 import shim from 'fabric-shim'
+import { records as defaults } from './records.ts'
 
 const { Shim } = shim
-const [ccid = '', address = '', module = './records.ts'] = process.argv.slice(2)
-const { records }: typeof import('./records.ts') = await import(module)
+const [ccid = '', address = '', module] = process.argv.slice(2)
+const records: typeof defaults = module === undefined ? defaults : (await import(module)).records
 const chaincode: shim.ChaincodeInterface = {
   Init: async () => Shim.success(),
   Invoke(stub) {
