@@ -1,18 +1,10 @@
 // CPU time in milliseconds, from Linux's /proc.
-import { globSync, readFileSync } from 'node:fs'
+import { globSync } from 'node:fs'
 import process from 'node:process'
+import { procFile } from '../gateway/measured-process.ts'
 
 /** The unit of the times in /proc/PID/stat. */
 const TICK_MS = 10
-
-/** Returns an empty text for a thread or process that has just exited. */
-function procFile(path: string): string {
-  try {
-    return readFileSync(`/proc/${path}`, 'utf8')
-  } catch {
-    return ''
-  }
-}
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
 const threadFiles = (pid: number, name: string): string[] => globSync(`${pid}/task/*/${name}`, { cwd: '/proc' }).map(procFile)

@@ -110,7 +110,7 @@ export class MeasuredProcess {
 }
 
 /** Returns an empty text for a thread or process that has just exited. */
-function procFile(path: string): string {
+export function procFile(path: string): string {
   try {
     return readFileSync(`/proc/${path}`, 'utf8')
   } catch {

@@ -1,4 +1,4 @@
-/** Over HTTP/1.1, a browser opens six connections to a host for all of its tabs together. The others remain for calls and for the page. */
+/** Over HTTP/1.1, a browser opens six connections to a host for all of its tabs together. Streams take only half, so that calls still get one. */
 const STREAM_SLOTS = 3
 
 interface BrowserScope {

@@ -52,8 +52,8 @@ export class Transaction {
   private readonly writes = new Map<string | undefined, Map<string, string>>()
   /** The contract's own calls of the stub that have not ended. */
   private readonly stubCalls = new Set<Promise<unknown>>()
-  /** Resolves when the operation that was called last has ended. Undefined if none is running. */
   private lastRead: Entry | undefined
+  /** Resolves when the operation that was called last has ended. Undefined if none is running. */
   private last: Promise<void> | undefined
   private failure: { readonly error: unknown } | undefined
 

@@ -15,7 +15,7 @@ const PAGE_ENTRIES = 100
 
 /** A transaction can have megabytes although the change has a byte, so no budget covers it. Each ledger reads only this many at a time. */
 const MAX_CONCURRENT_READS = 4
-/** Many callers want only the newest changes of the same key, as every insert of a typed contract does. These many small ones are cached. */
+/** Many callers want only the newest changes of the same key, as every insert of a typed contract does. The cache holds this many small changes. */
 const CACHED_CHANGES = 256
 const MAX_CACHED_CHANGE_BYTES = 4096
 const CACHED_CHANGES_PER_KEY = 4

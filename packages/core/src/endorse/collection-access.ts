@@ -49,7 +49,7 @@ export class CollectionAccess {
       const message = 'purge private data is not enabled, channel application capability of V2_5 or later is required'
       throw new ChaincodeError('PRIVATE_DATA_NOT_ALLOWED', message)
     }
-    // Once they are known, a check is synchronous. A runtime relies on that for the writes that it does not await.
+    // Checks are synchronous once the collection configs are loaded, because a runtime does not await every write.
     this.configs ??= andThen(this.readConfigs(), (configs) => {
       this.configs = configs
       return configs

@@ -33,7 +33,8 @@ const direct = { from: 0, until: 0 }
  * A DiskFile on the real file system.
  *
  * Appends are written to the page cache synchronously, because a memory copy is cheaper than a trip through the thread
- * pool. So are most small reads of a series, as in a replay. Syncs run in the pool, and calls that arrive during a sync share the next one.
+ * pool. For the same reason, most small reads that follow each other, as in a replay, are synchronous. Syncs run in
+ * the pool, and calls that arrive during a sync share the next one.
  */
 export class RealFile implements DiskFile {
   private readonly path: string
