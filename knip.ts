@@ -31,6 +31,7 @@ export default {
         'charts/heddle/files/rollout.mjs',
         'scripts/{create,nightly,stage-release,*-docs}.ts',
         'scripts/{bundle,image}/main.ts',
+        'test/browser/exiting.fixture.ts',
         'test/system/histories/chaincode.ts',
         'test/system/fabric/{chaincode-server,lots}.ts',
         'test/system/flood/main.ts',

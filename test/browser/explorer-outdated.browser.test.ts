@@ -19,6 +19,13 @@ const shop = defineContract({
   functions: {
     put: { args: Lot, run: (ctx, lot) => ctx.tables.lots.put(lot) },
     remove: { args: z.string(), run: (ctx, id) => ctx.tables.lots.delete({ id }) },
+    copyCheap: {
+      args: z.int(),
+      async run(ctx, no) {
+        await ctx.tables.lots.index('byPrice').list({ cents: { gt: -900, lt: -5 } })
+        await ctx.tables.invoices.put({ no })
+      },
+    },
     bill: { args: Invoice, run: (ctx, invoice) => ctx.tables.invoices.put(invoice) },
     bid: {
       args: z.string(),
@@ -32,7 +39,7 @@ const plain = defineChaincode({
   },
   remove: (stub, key = '') => stub.deleteState(key),
   'org.hyperledger.fabric:GetMetadata'() {
-    throw new Error('out of order')
+    throw new Error('out of\norder')
   },
 })
 
@@ -101,6 +108,31 @@ it('blames a conflict on the record and not on its index entry', async () => {
   await page.getByRole('row', { name: /shop lots hot .*3 block/ }).waitFor()
   await link(page, /^block \d+/).click()
   await section(page, 'Why it failed').getByRole('link', { name: 'lots hot' }).waitFor()
+})
+
+it('shows the values of the index range behind a phantom conflict', async () => {
+  await client().submit.put({ id: 'cheap', cents: -1000 })
+  const loser = await client().newProposal.copyCheap(77, { avoidConflicts: false }).endorse()
+  await client().submit.put({ id: 'phantom', cents: -10 })
+  const { transactionId } = await (await loser.submit()).getStatus()
+  const page = await open(`/transactions/${transactionId}`)
+  await section(page, 'Why it failed').getByText('an index of lots, after -900, before -5').waitFor()
+  await checkWidths(page, 'phantom')
+})
+
+it('says on the pages of tables and calls that a chaincode does not run', async () => {
+  const module = `${import.meta.dirname}/exiting.fixture.ts`
+  await using other = await createNetwork({
+    organizations: ['Org1'],
+    chaincodes: { shop: { module } },
+    chaincodeRuntime: 'worker',
+    log: { level: 'silent' },
+  })
+  await using explorer = await serve(other)
+  for (const path of ['chaincodes/shop/tables', 'call'])
+    await seeText(await openWindow(`${explorer.url}/channels/main/${path}`, { expectedErrors: /[45]\d\d/ }), /EVALUATE_/)
+  expect((await fetch(`${explorer.url}/api/channels/main/chaincodes/shop/functions`)).ok).toBe(false)
+  expect((await fetch(`${explorer.url}/api/openapi.json`)).ok).toBe(true)
 })
 
 describe('the search', () => {
@@ -280,7 +312,7 @@ describe('a page', () => {
 
   it('names the record of an index entry, an unknown chaincode and an unknown user', async () => {
     const { transactionId } = await (await client().submitAsync.put({ id: 'größe', cents: 1 })).getStatus()
-    await seeText(await open(`/transactions/${transactionId}`), 'an index entry of lots › größe')
+    await seeText(await open(`/transactions/${transactionId}`), 'an index entry of lots › größe, for 1')
     const expectedErrors = /40[14]/
     await seeText(await open('/chaincodes/nope/state/value?key=x', { expectedErrors }), 'has no chaincode of this name')
     const page = await open('?as=Nobody/x', { expectedErrors })

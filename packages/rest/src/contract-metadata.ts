@@ -1,4 +1,4 @@
-import { type Gateway, HeddleError } from '@heddle/sdk'
+import { EvaluateError, type Gateway } from '@heddle/sdk'
 import { isTooDeep } from './json.ts'
 import { MAX_METADATA_BYTES } from './limits.ts'
 
@@ -59,9 +59,10 @@ interface Transaction {
 }
 
 /**
- * Queries a chaincode's metadata. Returns undefined if it has none or too much, or if the query fails.
+ * Queries a chaincode's metadata. Returns undefined if it has none or too much.
  *
- * @param onMissing is told why. A chaincode without metadata cannot be told from one that fails.
+ * @param onMissing is told why. A chaincode without metadata cannot be told from one whose function throws.
+ * @throws EvaluateError if the chaincode has not answered, for example because it cannot be loaded
  */
 export async function contractMetadata(
   gateway: Gateway,
@@ -74,7 +75,7 @@ export async function contractMetadata(
   try {
     bytes = await gateway.channel(channel).contract(chaincode, SYSTEM_CONTRACT).evaluate('GetMetadata')
   } catch (error) {
-    if (error instanceof HeddleError) return missing(error.message)
+    if (error instanceof EvaluateError && error.data.status !== undefined) return missing(error.message)
     throw error
   }
   if (bytes.length > MAX_METADATA_BYTES) return missing('its metadata is too large')

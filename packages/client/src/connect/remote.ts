@@ -73,7 +73,7 @@ export async function connectionTo(target: RemoteTarget, options: ConnectOptions
   if (typeof target === 'object' && target !== null && 'openGateway' in target)
     throw new ConnectError(
       'CONNECT_BAD_ARGUMENT',
-      "a network or its file connects as one of its users; give a peer's address or a connection profile",
+      "a relay forwards what browsers have signed, so it cannot use a network or a network file, which sign as one of their users; give it a peer's address or a connection profile",
     )
   const remote = (await loadPeers(await endpointsOf(target, options), options))('')
   for (const peer of remote.peers) checkTls(peer)

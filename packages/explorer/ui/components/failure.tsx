@@ -1,6 +1,7 @@
 import type { ConflictView, Failure, PolicyFailure, RangeView, RuleView } from '@heddle/sdk/inspect'
 import { Stack, Text } from '@mantine/core'
 import { usePaths } from '../api.ts'
+import { indexRangeText } from '../index-key.ts'
 import { Data, Identity, Key, KeyText, To, Version } from './fields.tsx'
 import { Facts, Section } from './page.tsx'
 
@@ -20,6 +21,8 @@ export function FailureSection({ failure: { summary, conflict, policy, original 
 }
 
 export function Range({ range: { startKey, endKey } }: { readonly range: RangeView }) {
+  const ofIndex = indexRangeText(startKey, endKey)
+  if (ofIndex !== undefined) return <Data length={400}>{ofIndex}</Data>
   // The range of a partial composite key ends with the highest code point, and a simple range starts at U+0001 by default.
   if (endKey === `${startKey}\u{10ffff}`)
     return (

@@ -6,6 +6,7 @@ import { Anchor, Badge, Text } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { usePaths } from '../api.ts'
+import { parseIndexKey } from '../index-key.ts'
 
 /** Longer names are cut in lists and links. */
 const NAME_LENGTH = 120
@@ -85,35 +86,18 @@ const LIBRARY_KEYS = Object.entries({
   '\0heddle.addition\0': 'an addition to a counter',
 })
 
-/** Returns the table and the record of an index entry, whose key ends with those of the record in hexadecimal. */
-function indexedRecord(key: string): string | undefined {
-  const [, table, parts] = /^heddle\/index\/([^/]+)\/\d+\/[^/]*\/((?:3(?:[0-9a-f]{2})*\.)+)$/.exec(key) ?? []
-  const textOf = (hex: string) =>
-    new TextDecoder().decode(Uint8Array.from(hex.match(/../g) ?? [], (byte) => Number.parseInt(byte, 16)))
-  return (
-    parts &&
-    [
-      table,
-      ...parts
-        .split('.')
-        .slice(0, -1)
-        .map((part) => textOf(part.slice(1))),
-    ].join(' › ')
-  )
-}
-
 /** Explains a key that the author of a typed contract did not write. */
 export function KeyPurpose({ text }: { readonly text: string }) {
   const purpose = LIBRARY_KEYS.find(([start]) => text.startsWith(start))?.[1]
-  const record = indexedRecord(text)
+  const entry = parseIndexKey(text)
   return (
     purpose && (
       <Text span display="block" c="dimmed" size="xs">
         Kept by the contract library: {purpose}
-        {record && (
+        {entry && (
           <>
             {' '}
-            of <Data>{record}</Data>
+            of <Data>{`${[entry.table, ...entry.record].join(' › ')}, for ${entry.values.join(', ')}`}</Data>
           </>
         )}
       </Text>

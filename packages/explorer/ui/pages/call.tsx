@@ -66,7 +66,8 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
   const [chaincode, setChaincode] = useState(chaincodes[0]!)
   const [name, setName] = useState('')
   const [added, setAdded] = useState(0)
-  const { functions = [], schemas } = useMetadata(chaincode).data ?? {}
+  const metadata = useMetadata(chaincode)
+  const { functions = [], schemas } = metadata.data ?? {}
   const chosen = functions.find((each) => each.name === name)
   const { declared, transientKeys } = useMemo(() => fieldsOf(chosen, schemas), [chosen, schemas])
   const parameters: readonly Parameter[] = [
@@ -115,6 +116,7 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
             />
             <Autocomplete
               label="Function"
+              placeholder={metadata.isPending ? 'Waiting for the chaincode…' : undefined}
               data={[...new Set(functions.map((each) => each.name))]}
               limit={MAX_FIELDS}
               value={name}
@@ -123,6 +125,7 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
               withAsterisk={false}
             />
           </SimpleGrid>
+          {metadata.error && <ErrorMessage error={metadata.error} />}
           {chosen?.description && (
             <Text size="sm" lineClamp={10}>
               {chosen.description}

@@ -39,7 +39,7 @@ function Results({ q, start, result: { matches, unfinished, before, gaps } }: Re
   const isOnly =
     matches.length === 1 &&
     (matches[0]!.kind === 'transaction' ||
-      q.length >= 64 ||
+      (matches[0]!.kind === 'block' && q.length >= 64) ||
       (gaps.length === 0 && (matches[0]!.kind === 'block' || (!isUnfinished && start === undefined))))
   if (isOnly) return <Redirect to={pathOf(matches[0]!)} replace />
   return (

@@ -89,7 +89,7 @@ function Tables({ chaincode, all }: Chosen) {
             missing !== undefined ? (
               <Empty>
                 The chaincode did not describe its tables, either because it is not a typed contract or because it fails:{' '}
-                <Data length={400}>{missing}</Data>. World state shows its keys.
+                <Data length={400}>{missing.replace(/\s+/g, ' ')}</Data>. World state shows its keys.
               </Empty>
             ) : tables.length === 0 ? (
               <Empty>This chaincode declares no tables. World state shows its keys.</Empty>

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import swagger from '@fastify/swagger'
+import { HeddleError } from '@heddle/sdk'
 import type { FastifyInstance } from 'fastify'
 import type { Caller, CallerOf } from '../caller.ts'
 import { type ContractMetadata, contractMetadata } from '../contract-metadata.ts'
@@ -52,8 +53,16 @@ async function contractsOf(caller: Caller) {
     defined
       .flat()
       .slice(0, MAX_DOCUMENTED_CHAINCODES)
-      .map(async (each) => ({ ...each, metadata: await contractMetadata(caller.gateway(), each.channel, each.chaincode) })),
+      .map(async (each) => ({
+        ...each,
+        metadata: await contractMetadata(caller.gateway(), each.channel, each.chaincode).catch(unlessChaincodeFails),
+      })),
   )
+}
+
+/** One chaincode that cannot be reached must not take the others out of the document. */
+function unlessChaincodeFails(error: unknown): undefined {
+  if (!(error instanceof HeddleError)) throw error
 }
 
 /** Adds a path for each function, as a copy of the general one with typed arguments and transient keys. */
