@@ -1,6 +1,7 @@
 // Compares the four ordering plugins on one ledger, which migrates from each to the next.
 import { type BenchmarkRow, percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
-import { type Bench, inFlight, settled, twoOrganizations } from './two-organizations.ts'
+import { inFlight } from '../breadth/row.ts'
+import { type Bench, settled, twoOrganizations } from './two-organizations.ts'
 
 const MIGRATIONS = [
   { ordering: 'raft', orderers: 3 },

@@ -1,7 +1,8 @@
 // One network of the `growth` benchmark. It has its own process, so that its memory and CPU time can be measured.
 import { readFileSync } from 'node:fs'
 import process from 'node:process'
-import { inFlight, settled, twoOrganizations } from './two-organizations.ts'
+import { inFlight } from '../breadth/row.ts'
+import { settled, twoOrganizations } from './two-organizations.ts'
 
 /** A request from the benchmark. */
 export type Request =

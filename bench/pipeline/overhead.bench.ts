@@ -3,11 +3,12 @@
 // plain Maps. It also reports the limit that the hashes of Fabric's formats impose, and where the time goes.
 import process from 'node:process'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
+import { inFlight } from '../breadth/row.ts'
 import { bareHashes } from './bare-hashes.ts'
 import { bareMaps } from './bare-maps.ts'
 import { profileByComponent } from './profile-by-component.ts'
 import { trustingIdentity } from './trusting-identity.ts'
-import { inFlight, settled, twoOrganizations } from './two-organizations.ts'
+import { settled, twoOrganizations } from './two-organizations.ts'
 
 const KEYS = Number(process.env.HEDDLE_BENCH_KEYS ?? 500_000)
 const TRANSACTIONS = Number(process.env.HEDDLE_BENCH_TRANSACTIONS ?? 60_000)

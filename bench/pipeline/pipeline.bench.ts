@@ -2,8 +2,9 @@
 
 import process from 'node:process'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
+import { inFlight } from '../breadth/row.ts'
 import { measureCryptoCeiling } from '../signatures/crypto-ceiling.ts'
-import { inFlight, settled, twoOrganizations } from './two-organizations.ts'
+import { settled, twoOrganizations } from './two-organizations.ts'
 
 const SIGNATURES = 4
 const VERIFICATIONS = 9

@@ -39,11 +39,7 @@ function noiseAt(number: number): Uint8Array {
   return noise.subarray(start, start + VALUE_BYTES)
 }
 
-/** Both organizations are members, and an endorser waits until the other has the values on disk. */
-const COLLECTION = { name: 'shared', policy: "OR('Org1MSP.member', 'Org2MSP.member')", requiredPeerCount: 1, maxPeerCount: 1 }
-
-/** @param isPrivate makes `write` use a private data collection, with the value as transient data */
-export async function twoOrganizations(options: Partial<NetworkOptions> = {}, isPrivate = false): Promise<Bench> {
+export async function twoOrganizations(options: Partial<NetworkOptions> = {}): Promise<Bench> {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-bench-'))
   const disk: DiskWork = { syncs: 0, bytes: 0 }
   const open = (): Promise<Network> =>
@@ -54,13 +50,7 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}, is
       storage: { folder },
       debug: false,
       log: { level: 'error' },
-      chaincodes: {
-        kv: {
-          chaincode: keyValue,
-          endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')",
-          collections: isPrivate ? [COLLECTION] : [],
-        },
-      },
+      chaincodes: { kv: { chaincode: keyValue, endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')" } },
       overrides: {
         node(container, { name }) {
           if (options.storage === 'memory') return
@@ -92,8 +82,7 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}, is
       return { ...disk }
     },
     async write(key) {
-      const value = noiseAt(written++)
-      await (isPrivate ? contract.submit('putPrivate', key, { transient: { value } }) : contract.submit('put', key, value))
+      await contract.submit('put', key, noiseAt(written++))
     },
     async fill(from, count) {
       await contract.submit('fill', String(from), String(count))
@@ -113,17 +102,13 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}, is
   }
 }
 
-/** `put KEY VALUE` reads a key and writes it; `putPrivate KEY` does so in the collection; `fill FROM COUNT` writes many. */
+/** `put KEY VALUE` reads a key and writes it; `fill FROM COUNT` writes many. */
 const keyValue = {
   async invoke(stub: ChaincodeStub): Promise<void> {
     const [fcn, key, value] = stub.getBufferArgs()
     const name = Buffer.from(key!).toString()
     const action = Buffer.from(fcn!).toString()
     if (action === 'fill') return fill(stub, Number(name), Number(Buffer.from(value!).toString()))
-    if (action === 'putPrivate') {
-      await stub.getPrivateData(COLLECTION.name, name)
-      return stub.putPrivateData(COLLECTION.name, name, stub.getTransient().get('value')!)
-    }
     await stub.getState(name)
     await stub.putState(name, value!)
   },
@@ -132,16 +117,6 @@ const keyValue = {
 /** Writes many keys in one transaction, which builds a large state quickly. */
 async function fill(stub: ChaincodeStub, from: number, count: number): Promise<void> {
   for (let index = from; index < from + count; index++) await stub.putState(`key${index}`, noiseAt(index))
-}
-
-/** Runs `task` for 0 to count - 1, with up to `width` calls in flight. */
-export async function inFlight(count: number, width: number, task: (index: number) => Promise<void>): Promise<void> {
-  let next = 0
-  await Promise.all(
-    Array.from({ length: Math.min(width, count) }, async () => {
-      while (next < count) await task(next++)
-    }),
-  )
 }
 
 /** Waits until all peers have reached the height of the most advanced one. */

@@ -30,8 +30,9 @@ export function tipBytes({ consenters, maxSignatureBytes }: ChannelConfig): numb
   return MAX_TIP_BYTES + consenters.length * extraSignatureBytes(maxSignatureBytes)
 }
 
-/** The old blocks that clients get in one turn of the event loop: all of them together, and each of their streams. */
+/** The old blocks that all clients together get in one turn of the event loop. */
 export const MAX_REPLAYED_BYTES = 4 * 1024 * 1024
+/** The old blocks that one of their streams gets in a turn. */
 export const REPLAY_TURN_BYTES = 512 * 1024
 /** What each of those blocks counts beyond its size. */
 export const REPLAY_OVERHEAD_BYTES = 16 * 1024

@@ -1,6 +1,5 @@
 import {
   ChaincodeEventsRequest,
-  ChaincodeEventsResponse,
   CommitStatusRequest,
   CommitStatusResponse,
   EndorseRequest,
@@ -30,6 +29,7 @@ import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
 import { GrpcStatus } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
+import { EventBatch } from './event-batch.ts'
 import { withExactError } from './exact-error.ts'
 import { type AddressOf, endorseStatus, evaluateStatus, readStatus, submitStatus } from './gateway-status.ts'
 import { ENDORSE_TIMEOUT_MS, MAX_NAMED_ORGANIZATIONS, SUBMIT_TIMEOUT_MS } from './limits.ts'
@@ -199,8 +199,10 @@ class GatewayHandler {
     let progress = {}
     const sendProgress = () => call.send(EventsProgress.encode(progress))
     using _ = call.wantsExactError ? setInterval(sendProgress, HEARTBEAT_INTERVAL_MS).unref() : undefined
+    const batch = new EventBatch(call)
     const position = {
       onProgress: (nextBlock: number, previousHash: Uint8Array = new Uint8Array(0)) => {
+        batch.send()
         const isFirst = !('nextBlock' in progress)
         progress = { nextBlock, previousHash }
         // A listener that has named no start cannot resume until it knows where the stream began.
@@ -214,9 +216,8 @@ class GatewayHandler {
       afterTransactionId: afterTransactionId === '' ? undefined : afterTransactionId,
     }
     for await (const event of this.peer.gateway.chaincodeEvents(position, call.signal)) {
-      const { blockNumber, transactionId: txId, chaincodeName: chaincodeId, eventName, payload } = event
-      const response = { blockNumber, events: [{ chaincodeId, txId, eventName, payload }] }
-      if (!call.send(ChaincodeEventsResponse.encode(response))) await call.drained()
+      batch.add(event)
+      if (batch.mustWait) await batch.drained()
       if (call.signal.aborted) return
     }
   }

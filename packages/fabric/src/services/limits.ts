@@ -15,6 +15,9 @@ export const MAX_QUEUED_SEEKS = 2
 /** Maximum size of a seek request, which is little more than a certificate. A CA can put 32 KiB of attributes in that. */
 export const MAX_SEEK_BYTES = 64 * 1024
 
+/** The size from which the events of a block take a further response. A stalled stream keeps this much. */
+export const EVENT_BATCH_BYTES = 16 * 1024
+
 /** Maximum skew of a client's clock (Fabric: peer.authentication.timewindow). */
 export const MAX_CLOCK_SKEW_MS = 15 * 60 * 1000
 

@@ -9,7 +9,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 const BLOCKS = 80
 const chaincode = defineChaincode({ put: (stub, value) => stub.putState('k', value) })
 
-it('a series of small blocks is read ahead, but not past a damaged one', async () => {
+it.each([0, 20_000])('a series of blocks with values of %i bytes is read ahead, but not past a damaged one', async (size) => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-ahead-'))
   onTestFinished(() => rm(folder, { recursive: true }))
   let blocks!: BlockStore
@@ -26,14 +26,19 @@ it('a series of small blocks is read ahead, but not past a damaged one', async (
     },
   })
   const first = network.channel('main').height
-  for (let i = 0; i < BLOCKS; i++) await network.gateway('Org1').contract('c').submit('put', `value ${i}.`)
+  for (let i = 0; i < BLOCKS; i++) await network.gateway('Org1').contract('c').submit('put', `value ${i}.`.padEnd(size))
   const file = join(folder, 'nodes/peer0.org1/ledgers/main/blocks/blocks-000000')
   const bytes = await readFile(file)
   bytes[bytes.indexOf('value 60.')]! ^= 1
   await writeFile(file, bytes)
 
   using lookups = vi.spyOn(LevelBlockIndex.prototype, 'block')
-  for (let i = 0; i < 60; i++) expect(Buffer.from((await blocks.get(first + i))!.data[0]!).includes(`value ${i}.`)).toBe(true)
+  for (let i = 0; i < 60; i++) {
+    const block = (await blocks.get(first + i))!
+    expect(Buffer.from(block.data[0]!).includes(`value ${i}.`)).toBe(true)
+    // A stalled stream keeps its block, which must not keep the others.
+    expect(block.data[0]!.buffer.byteLength).toBeLessThan(2 * block.dataBytes)
+  }
   expect(lookups.mock.calls.length).toBeLessThan(30)
   await expect(blocks.get(first + 60)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT' })
 })

@@ -1,23 +1,18 @@
 import { type BlockStore, BlockStoreError } from '@heddle/api/block-store'
 import type { Block } from '@heddle/api/ledger'
 import type { Disk, Logger } from '@heddle/api/utilities'
-import { BoundedMap, displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { LRUCache } from 'lru-cache'
 import type { BlockIndex } from './block-index.ts'
 import { envelopeLength, readEnvelope } from './envelope-table.ts'
-import { FRAME_HEADER_BYTES } from './frame.ts'
-import { asDamage, type BlockLocation, openSegment, readBlock, readFollowing, type Segment, segmentPath } from './segment.ts'
+import { ReadAhead } from './read-ahead.ts'
+import { asDamage, openSegment, readBlock, type Segment, segmentPath } from './segment.ts'
 
 /** The number of earlier files that stay open for reading. */
 const MAX_OPEN_FILES = 16
 /** A repair finds the neighbors of a damaged block by itself. */
 const MAX_KNOWN_DAMAGE = 1000
 const CHUNK_BYTES = 1 << 20
-/** A stalled stream keeps this much in memory through its last block, and no budget counts it. */
-const READ_AHEAD_BYTES = 64 << 10
-const MAX_BLOCKS_AHEAD = 256
-/** The most readers that are recognized as reading one block after the other. */
-const MAX_SERIES = 64
 
 export interface BlockReaderDeps {
   readonly disk: Disk
@@ -41,10 +36,7 @@ export class BlockReader {
     max: MAX_OPEN_FILES,
     dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
   })
-  /** Small blocks that a replay will ask for next. Each is handed out once, and stays out of the cache. */
-  private readonly ahead = new BoundedMap<number, Block>(MAX_BLOCKS_AHEAD)
-  /** The numbers that follow the latest reads. */
-  private readonly expected = new BoundedMap<number, true>(MAX_SERIES)
+  private readonly ahead: ReadAhead
   private readonly damaged = new Map<number, string>()
   /** Resolves when the last change of the blocks' places has ended. */
   private moved = Promise.resolve()
@@ -52,6 +44,7 @@ export class BlockReader {
 
   constructor(deps: BlockReaderDeps) {
     this.deps = deps
+    this.ahead = new ReadAhead(deps.index)
     // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
     this.cache = new LRUCache({ maxSize: Math.max(1, deps.cacheBytes) })
   }
@@ -63,10 +56,8 @@ export class BlockReader {
 
   /** @param use with `once`, a block that is read from its file is not added to the cache */
   get(number: number, use: 'keep' | 'once' = 'keep'): Promise<Block> | Block {
-    const known = this.cache.get(number) ?? this.reading.get(number)
+    const known = this.cache.get(number) ?? this.reading.get(number) ?? this.ahead.take(number)
     if (known !== undefined) return known
-    const next = this.ahead.get(number)
-    if (next !== undefined && this.ahead.delete(number)) return next
     const reading = this.read(number, use).finally(() => this.reading.delete(number))
     this.reading.set(number, reading)
     return reading
@@ -86,33 +77,8 @@ export class BlockReader {
   }
 
   /** Reads a block without caching it or taking note of damage. */
-  async load(number: number, checksHeader = false): Promise<Block> {
-    const location = this.deps.index.block(number)
-    if (location === undefined)
-      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
-    // An open file would hide damage to its header until the next start.
-    if (checksHeader && (location.offset === SEGMENT_HEADER_BYTES || number === this.deps.first())) {
-      // A repair can leave files without blocks before this one.
-      const before = number > this.deps.first() ? this.deps.index.block(number - 1)?.segment : undefined
-      for (let i = Math.min((before ?? location.segment) + 1, location.segment); i <= location.segment; i++) {
-        const { file } = await this.open(i)
-        try {
-          // A bad sector among the pruned blocks in front would fail every copy of the file. The repair of this block drops them.
-          for (let at = SEGMENT_HEADER_BYTES; at < location.offset; at += CHUNK_BYTES)
-            await file.read(at, Math.min(CHUNK_BYTES, location.offset - at)).catch(asDamage)
-        } finally {
-          await file.close()
-        }
-      }
-    }
-    for (;;) {
-      try {
-        return await readBlock(await this.segment(location.segment), location, number)
-      } catch (error) {
-        // Retry if the file was evicted and closed between the lookup and the read.
-        if (this.closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
-      }
-    }
+  async load(number: number): Promise<Block> {
+    return (await this.find(number, false)).block
   }
 
   segment(index: number): Promise<Segment> | Segment {
@@ -147,7 +113,7 @@ export class BlockReader {
   repaired(number: number): void {
     this.damaged.delete(number)
     this.cache.delete(number)
-    this.ahead.delete(number)
+    this.ahead.take(number)
   }
 
   async close(): Promise<void> {
@@ -160,14 +126,11 @@ export class BlockReader {
       const { moved } = this
       await moved
       try {
-        const block = await this.load(number, use === 'scrub')
+        const { block, location, segment } = await this.find(number, use === 'scrub')
         if (use === 'scrub') this.damaged.delete(number)
-        const location = use === 'keep' ? this.deps.index.block(number) : undefined
-        if (location === undefined) return block
+        if (use !== 'keep') return block
         this.cache.set(number, block.undecoded(), { size: location.length })
-        // The read of the block itself reports whatever goes wrong here.
-        const count = this.expected.delete(number) ? await this.readAhead(number, location).catch(() => 0) : 0
-        this.expected.set(number + count + 1, true)
+        if (this.moved === moved) await this.ahead.after(number, location, segment)
         return block
       } catch (error) {
         if (this.moved === moved) throw this.failed(number, error)
@@ -175,20 +138,34 @@ export class BlockReader {
     }
   }
 
-  /** Reads the small blocks after one, which spares each of them a lookup in the index and a read. Returns their count. */
-  private async readAhead(number: number, { segment, offset, length }: BlockLocation): Promise<number> {
-    if (length > READ_AHEAD_BYTES / 4) return 0
-    const { moved } = this
-    const found = await readFollowing(
-      await this.segment(segment),
-      offset + FRAME_HEADER_BYTES + length,
-      number + 1,
-      READ_AHEAD_BYTES,
-    )
-    const last = this.deps.index.block(number + found.length)
-    if (this.moved !== moved || last?.segment !== segment || last.offset !== found.at(-1)?.offset) return 0
-    for (const { block } of found) this.ahead.set(block.number, block)
-    return found.length
+  private async find(number: number, checksHeader: boolean) {
+    const location = this.deps.index.block(number)
+    if (location === undefined)
+      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
+    // An open file would hide damage to its header until the next start.
+    if (checksHeader && (location.offset === SEGMENT_HEADER_BYTES || number === this.deps.first())) {
+      // A repair can leave files without blocks before this one.
+      const before = number > this.deps.first() ? this.deps.index.block(number - 1)?.segment : undefined
+      for (let i = Math.min((before ?? location.segment) + 1, location.segment); i <= location.segment; i++) {
+        const { file } = await this.open(i)
+        try {
+          // A bad sector among the pruned blocks in front would fail every copy of the file. The repair of this block drops them.
+          for (let at = SEGMENT_HEADER_BYTES; at < location.offset; at += CHUNK_BYTES)
+            await file.read(at, Math.min(CHUNK_BYTES, location.offset - at)).catch(asDamage)
+        } finally {
+          await file.close()
+        }
+      }
+    }
+    for (;;) {
+      try {
+        const segment = await this.segment(location.segment)
+        return { block: await readBlock(segment, location, number), location, segment }
+      } catch (error) {
+        // Retry if the file was evicted and closed between the lookup and the read.
+        if (this.closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
+      }
+    }
   }
 
   /** Otherwise only the client that asked for a damaged block would learn of it. */

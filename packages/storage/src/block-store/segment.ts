@@ -154,13 +154,15 @@ export async function readBlock(segment: Segment, { offset, length }: BlockLocat
 export async function readFollowing(segment: Segment, offset: number, number: number, maxBytes: number) {
   const bytes = asBuffer(await segment.file.read(offset, Math.max(0, Math.min(maxBytes, segment.file.durableSize - offset))))
   const layout = blockFrames(segment.salt)
-  const found: { readonly block: Block; readonly offset: number }[] = []
+  const found: { readonly block: Block; readonly offset: number; readonly length: number }[] = []
   for (let at = 0; at + FRAME_HEADER_BYTES <= bytes.length; ) {
     const header = decodeFrameHeader(layout, bytes.subarray(at), offset + at)
     const end = at + FRAME_HEADER_BYTES + (header?.length ?? 0)
     if (header?.number !== number + found.length || end > bytes.length || !layout.isIntact(bytes.subarray(at, end))) break
-    const block = decodeBlock(segment, offset + at, header.number, bytes.subarray(at + FRAME_HEADER_BYTES, end))
-    found.push({ block, offset: offset + at })
+    // A stalled stream keeps its last block. As a view, that would keep all of these bytes, which no budget counts.
+    const body = Buffer.allocUnsafeSlow(header.length)
+    bytes.copy(body, 0, at + FRAME_HEADER_BYTES, end)
+    found.push({ block: decodeBlock(segment, offset + at, header.number, body), offset: offset + at, length: header.length })
     at = end
   }
   return found
