@@ -118,6 +118,8 @@ it('shows the values of the index range behind a phantom conflict', async () => 
   const page = await open(`/transactions/${transactionId}`)
   await section(page, 'Why it failed').getByText('an index of lots, after -900, before -5').waitFor()
   await checkWidths(page, 'phantom')
+  await section(page, 'Why it failed').getByRole('link', { name: 'lots phantom' }).waitFor()
+  await (await open('/conflicts')).getByRole('row', { name: /shop lots phantom .*1 block/ }).waitFor()
 })
 
 it('says on the pages of tables and calls that a chaincode does not run', async () => {
@@ -130,9 +132,22 @@ it('says on the pages of tables and calls that a chaincode does not run', async 
   })
   await using explorer = await serve(other)
   for (const path of ['chaincodes/shop/tables', 'call'])
-    await seeText(await openWindow(`${explorer.url}/channels/main/${path}`, { expectedErrors: /[45]\d\d/ }), /EVALUATE_/)
+    await seeText(
+      await openWindow(`${explorer.url}/channels/main/${path}`, { expectedErrors: /502|ERR_CONNECTION/ }),
+      /EVALUATE_/,
+    )
   expect((await fetch(`${explorer.url}/api/channels/main/chaincodes/shop/functions`)).ok).toBe(false)
   expect((await fetch(`${explorer.url}/api/openapi.json`)).ok).toBe(true)
+})
+
+it('keeps showing an error while it asks again', async () => {
+  const page = await open('', { expectedErrors: /503/ })
+  const again = Promise.withResolvers<void>()
+  await page.route('**/metadata', () => again.resolve())
+  await page.route('**/metadata', (route) => route.fulfill({ status: 503, json: { detail: 'too slow' } }), { times: 1 })
+  await link(page, 'Call a contract').click()
+  await again.promise
+  await seeText(page, 'too slow')
 })
 
 describe('the search', () => {

@@ -263,8 +263,10 @@ describe('the letter of credit in the browser', () => {
     const id = `LC-${name.length}`
     await accept(id)
     const page = await openWindow(`${url}/importer-bank/letter?id=${id}`)
-    await page.getByLabel('Your name').fill('   ')
-    expect(await page.locator('input:invalid').count()).toBe(1)
+    for (const blank of ['   ', '\u200b', '\u3164']) {
+      await page.getByLabel('Your name').fill(blank)
+      expect(await page.locator('input:invalid').count()).toBe(1)
+    }
     await page.getByLabel('Your name').fill(` ${name} `)
     await commit(page, 'Sign and pay', 'pay')
     const later = await openWindow(`${url}/exporter-bank/letter?id=${id}`)

@@ -96,7 +96,11 @@ export function useActor(role: Role): Actor {
       const failure =
         error instanceof ApiError
           ? { code: 'Invalid request', explanation: error.message }
-          : { code: 'Disconnected', explanation: 'The outcome is unknown; check the letter when the server is back.' }
+          : {
+              code: 'Disconnected',
+              explanation: 'The outcome is unknown; check the letter when the server is back.',
+              isUnknown: true as const,
+            }
       const done = results.filter((each) => each.failure === undefined).length
       if (done < PHASES.length) results[done] = { phase: PHASES[done]!, summary: 'No result', failure }
     }

@@ -2,7 +2,7 @@ import { Alert, Anchor, Loader, Paper, Skeleton, Stack, Text, Timeline, Title } 
 import { useDocumentTitle } from '@mantine/hooks'
 import type { UseQueryResult } from '@tanstack/react-query'
 import { type ReactNode, useEffect, useRef } from 'react'
-import { PHASES } from '../src/web/protocol.ts'
+import { PHASES, type PhaseResult } from '../src/web/protocol.ts'
 import { ApiError, type Attempt } from './api.ts'
 
 export function Heading({ children }: { readonly children: string }) {
@@ -63,8 +63,8 @@ export function TransactionProgress({ attempt }: { readonly attempt: Attempt | u
                 <Timeline.Item
                   key={phase}
                   title={<span className="capitalized">{phase}</span>}
-                  color={result?.failure && 'red.9'}
-                  bullet={<small aria-hidden>{result === undefined ? pending : result.failure ? '✕' : '✓'}</small>}
+                  color={result?.failure && (result.failure.isUnknown ? 'gray.7' : 'red.9')}
+                  bullet={<small aria-hidden>{result === undefined ? pending : markOf(result)}</small>}
                   mt={index && 'sm'}
                 >
                   <Text size="sm" c="dimmed">
@@ -89,4 +89,8 @@ export function TransactionProgress({ attempt }: { readonly attempt: Attempt | u
       </Card>
     </div>
   )
+}
+
+function markOf({ failure }: PhaseResult): string {
+  return failure === undefined ? '✓' : failure.isUnknown ? '?' : '✕'
 }

@@ -164,7 +164,16 @@ function ActionForm({ actor, action, label, isSecondary, onCommit, children }: A
 }
 
 function Line(props: TextInput.Props) {
-  return <TextInput required withAsterisk={false} autoComplete="off" maxLength={MAX_TEXT_LENGTH} pattern=".*\S.*" {...props} />
+  return (
+    <TextInput
+      required
+      withAsterisk={false}
+      autoComplete="off"
+      maxLength={MAX_TEXT_LENGTH}
+      pattern=".*[^\s\p{Default_Ignorable_Code_Point}].*"
+      {...props}
+    />
+  )
 }
 
 function Amount({ label }: { readonly label: string }) {

@@ -19,7 +19,14 @@ export function SignedPayment({ actor, id }: { readonly actor: Actor; readonly i
           <Text size="sm" c="dimmed">
             With “Pay”, the bank’s server signs. Here you sign, with a key that never leaves this browser.
           </Text>
-          <TextInput name="name" label="Your name" required withAsterisk={false} pattern={` *${NAME_PATTERN}`} />
+          <TextInput
+            name="name"
+            label="Your name"
+            required
+            withAsterisk={false}
+            pattern={` *${NAME_PATTERN}`}
+            title="A name that starts with a letter"
+          />
           <Button type="submit" variant="default" disabled={actor.attempt?.isRunning}>
             Sign and pay
           </Button>

@@ -4,6 +4,7 @@ import type { Height } from '@heddle/api/state-db'
 import type { Problem } from '@heddle/rest'
 import type { KeyView } from '@heddle/sdk/inspect'
 import { QueryClient, useQuery } from '@tanstack/react-query'
+import { useRef } from 'react'
 import { useParams } from 'wouter'
 import type { MetadataView, Session } from '../src/routes.ts'
 
@@ -80,14 +81,29 @@ interface Loading {
   readonly enabled?: boolean
 }
 
-export function useApi<T>(path: string, { every, isImmutable, body, timeoutMs, enabled }: Loading = {}) {
-  return useQuery<T>({
+export interface Query<T> {
+  readonly data: T | undefined
+  readonly error: Error | null
+  readonly isError: boolean
+  readonly isPending: boolean
+  readonly isEnabled: boolean
+}
+
+export function useApi<T>(path: string, { every, isImmutable, body, timeoutMs, enabled }: Loading = {}): Query<T> {
+  const query = useQuery<T>({
     queryKey: [isImmutable ? 'immutable' : every === undefined ? 'on-commit' : 'periodic', path, body],
     queryFn: () => request<T>(path, { body, signal: timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs) }),
     refetchInterval: every,
     staleTime: isImmutable ? 'static' : 0,
     enabled,
   })
+  // A query without data forgets its error whenever it tries again, so a slow failure would come and go.
+  const failure = useRef<{ path: string; error: Error }>(undefined)
+  if (query.error !== null) failure.current = { path, error: query.error }
+  const isRetrying = query.isPending && query.errorUpdateCount > 0 && failure.current?.path === path
+  const { data, isPending, isEnabled } = query
+  const error = isRetrying ? failure.current!.error : query.error
+  return { data, error, isError: error !== null, isPending: isPending && !isRetrying, isEnabled }
 }
 
 /** For data that describes the present moment. A server that hangs would otherwise leave the last answer standing. */

@@ -56,3 +56,9 @@ export function indexRangeText(startKey: string, endKey: string): string | undef
     .filter(Boolean)
     .join(', ')
 }
+
+/** Returns the key of the record to which an index entry belongs, and any other key as it is. */
+export function recordKeyOf(key: string): string {
+  const entry = parseIndexKey(key)
+  return entry?.record.length ? `\0${[entry.table, ...entry.record].join('\0')}\0` : key
+}

@@ -325,7 +325,8 @@ export class Link {
         return
       }
       if (this.isSilent()) {
-        this.close(new TransportError('TRANSPORT_CLOSED', `${name} is unresponsive`, { node: name, reason: 'SILENT' }))
+        const message = `${name} is unresponsive (the limit for a heartbeat is ${limits.pingInterval + limits.pingTimeout} ms)`
+        this.close(new TransportError('TRANSPORT_CLOSED', message, { node: name, reason: 'SILENT' }))
         this.socket.destroy()
         return
       }

@@ -53,7 +53,7 @@ export interface PhaseResult {
   /** The transaction's page in the explorer, once it is in a block. */
   readonly link?: string
   /** Why the transaction ended here. */
-  readonly failure?: { readonly code: string; readonly explanation: string }
+  readonly failure?: { readonly code: string; readonly explanation: string; readonly isUnknown?: true }
 }
 
 /** A letter as a role sees it. Only the banks get `terms`, and the `discrepancy` of a refused letter. */
@@ -83,7 +83,8 @@ export interface LetterList {
 /** Where a person of the importer's bank has a key certified, and sends what it signs with that key. */
 export const ENROLL_PATH = '/api/importer-bank/enroll'
 export const RELAY_PATH = '/api/importer-bank/ledger'
-export const NAME_PATTERN = "\\p{L}[\\p{L}\\p{M} .'’\\-]{0,63}"
+/** Some letters, such as the Hangul filler, are invisible. */
+export const NAME_PATTERN = "(?!\\p{Default_Ignorable_Code_Point})\\p{L}[\\p{L}\\p{M} .'’\\-]{0,63}"
 
 /** `request` is a certificate signing request in PEM. */
 export interface EnrollmentRequest {

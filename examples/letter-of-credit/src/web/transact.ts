@@ -34,7 +34,7 @@ export async function* transact(contract: Letters, id: string, proposal: Proposa
         if (!(error instanceof HeddleError && (error.duty === 'ask-status' || (isUnknown && error.duty === 'retry')))) throw error
         const explanation =
           'The outcome is unknown, because the connection was lost. Do not repeat the action; this page keeps asking.'
-        yield { phase, summary: 'No answer yet', failure: { code: error.code, explanation } }
+        yield { phase, summary: 'No answer yet', failure: { code: error.code, explanation, isUnknown: true } }
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }

@@ -26,7 +26,10 @@ export async function trace(id: string, options: TraceOptions, output: Output): 
   }
   if (options.json === true) return output.json(timeline)
   const heading = `transaction ${transactionId}, ${blockNumber === undefined ? 'not committed' : `${status} in block ${blockNumber}`}`
-  const gaps = missing.length === 0 ? [] : [`not shown: ${missing.join(', ')} (forgotten, or hidden from you or from this peer)`]
+  const gaps =
+    missing.length === 0
+      ? []
+      : [`not shown: ${missing.join(', ')} (forgotten, not reached yet, or hidden from you or from this peer)`]
   output.print(
     `${printable(heading)}\n${waterfall(steps)}${[...gaps, ...unanswered].map((line) => `${printable(line)}\n`).join('')}`,
   )

@@ -79,8 +79,8 @@ export interface Timeline {
   readonly status?: string | undefined
   /** Empty if the transaction is unknown or too old. */
   readonly steps: readonly TimelineStep[]
-  /** The steps that a committed transaction has had, but that no node has shown: they are forgotten, or for other organizations to see. */
-  readonly missing: readonly StepName[]
+  /** The steps that a committed transaction has had, but that are not shown, such as `order` or `commit on peer0.org2`. */
+  readonly missing: readonly string[]
   /** The nodes that did not answer. Those of Fabric and of 0.5 never do. */
   readonly silent: readonly string[]
 }

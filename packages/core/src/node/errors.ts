@@ -23,7 +23,7 @@ export class NodeError extends errorFamily('NodeError', {
       'The identity may not read the channel: it is unknown, revoked or expired, or the policy does not include it. The reason gives details.',
   },
   NODE_BAD_CALL: { duty: 'fix-input', meaning: 'A call from another process is malformed or names an unknown method.' },
-  NODE_STOPPED: { duty: 'retry', meaning: 'The node is not running. Start it or use another node.' },
+  NODE_STOPPED: { duty: 'retry', meaning: 'The node is not running, or does not respond. Start it or use another node.' },
   NODE_BACKEND_DOWN: {
     duty: 'retry',
     meaning: 'The peer is waiting for a backend, such as its state database. Use another peer; `/readyz` gives the reason.',

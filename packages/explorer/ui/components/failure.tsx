@@ -1,7 +1,7 @@
 import type { ConflictView, Failure, PolicyFailure, RangeView, RuleView } from '@heddle/sdk/inspect'
 import { Stack, Text } from '@mantine/core'
 import { usePaths } from '../api.ts'
-import { indexRangeText } from '../index-key.ts'
+import { indexRangeText, recordKeyOf } from '../index-key.ts'
 import { Data, Identity, Key, KeyText, To, Version } from './fields.tsx'
 import { Facts, Section } from './page.tsx'
 
@@ -41,9 +41,11 @@ export function Range({ range: { startKey, endKey } }: { readonly range: RangeVi
 function Conflict({ conflict }: { readonly conflict: ConflictView }) {
   const { read, range, winner } = conflict
   const paths = usePaths()
+  const record = recordKeyOf(conflict.key)
   return (
     <Facts
       facts={{
+        Record: record !== conflict.key && <Key of={{ ...conflict, key: record }} />,
         Key: <Key of={conflict} />,
         Range: range && <Range range={range} />,
         'Version read':

@@ -1,9 +1,8 @@
 // The layout of pages, and their loading, empty and error states.
 import { Alert, Group, Paper, Skeleton, Stack, Table, Text, Title } from '@mantine/core'
 import { useDocumentTitle } from '@mantine/hooks'
-import type { UseQueryResult } from '@tanstack/react-query'
 import type { ReactNode } from 'react'
-import { ApiError } from '../api.ts'
+import { ApiError, type Query } from '../api.ts'
 
 interface Titled {
   readonly title: string
@@ -42,7 +41,7 @@ export function Section({ title, aside, children }: Titled) {
 }
 
 /** Shows the data of a query. Data that was loaded before a later error stays on the page. */
-export function Loaded<T>({ query, children }: { readonly query: UseQueryResult<T>; readonly children: (data: T) => ReactNode }) {
+export function Loaded<T>({ query, children }: { readonly query: Query<T>; readonly children: (data: T) => ReactNode }) {
   const { data, error } = query
   if (data !== undefined && !(error instanceof ApiError)) return children(data)
   if (error !== null) return <ErrorMessage error={error} />

@@ -53,7 +53,9 @@ function Waterfall({ timeline: { steps, missing, silent } }: { readonly timeline
         </Table.ScrollContainer>
       )}
       {steps.length > 0 && missing.length > 0 && (
-        <Note>Not shown: {missing.join(', ')}. Those steps are forgotten, or hidden from you or from this peer.</Note>
+        <Note>
+          Not shown: {missing.join(', ')}. Those steps are forgotten, not reached yet, or hidden from you or from this peer.
+        </Note>
       )}
       {silent.length > 0 && <Note>No answer from {silent.join(', ')}, so steps may be missing.</Note>}
     </>

@@ -4,6 +4,7 @@ import { useApi, usePaths } from '../api.ts'
 import { Key, Version } from '../components/fields.tsx'
 import { Loaded, Page, Rows } from '../components/page.tsx'
 import { Note } from '../components/value.tsx'
+import { recordKeyOf } from '../index-key.ts'
 
 export function ConflictsPage() {
   // The report reads many blocks, so it does not follow each commit.
@@ -31,7 +32,7 @@ export function ConflictsPage() {
                 change at once limits them to about one per block. Split it, or write changes under keys of their own.
               </Text>
               <Rows
-                rows={keys}
+                rows={byRecord(keys)}
                 empty={conflicts === 0 ? 'No key has caused a conflict in these blocks.' : 'No key was found.'}
                 columns={{
                   Key: (key) => <Key of={key} />,
@@ -51,6 +52,17 @@ export function ConflictsPage() {
       </Loaded>
     </Page>
   )
+}
+
+/** A phantom conflict is caused by an index entry, but counts for its record. */
+function byRecord(keys: ConflictReport['keys']): ConflictReport['keys'] {
+  const newestFirst = keys
+    .map((each) => ({ ...each, key: recordKeyOf(each.key) }))
+    .sort(({ latest: a }, { latest: b }) => b.blockNumber - a.blockNumber || b.txNumber - a.txNumber)
+  const groups = Map.groupBy(newestFirst, ({ chaincode, collection, key }) => JSON.stringify([chaincode, collection, key]))
+  return [...groups.values()]
+    .map((group) => ({ ...group[0]!, count: group.reduce((sum, { count }) => sum + count, 0) }))
+    .sort((a, b) => b.count - a.count)
 }
 
 function Unexplained({ count }: { readonly count: number }) {

@@ -95,6 +95,7 @@ it('gives the status of an invalid transaction, and shows a hold only if there w
   const loser = await contract.newProposal('count', { avoidConflicts: false }).endorse()
   await contract.submit('count')
   await (await loser.submit()).getStatus()
+  await network.channel('main').synchronize()
   expect(await timelineOf(loser.getTransactionId())).toMatchObject({ status: 'MVCC_READ_CONFLICT', missing: [] })
   const rivals = await Promise.all([1, 2, 3, 4, 5, 6].map(async () => (await contract.submitAsync('count')).getStatus()))
   const timelines = await Promise.all(rivals.map(({ transactionId }) => timelineOf(transactionId)))
@@ -112,6 +113,13 @@ it('marks the chaincode that has refused, and names the peer that is offered pri
 
 it('says which steps it does not show', async () => {
   expect(await network.peer('peer0.org3').host.timeline('main', await write())).toMatchObject({ missing: ['endorse'] })
+})
+
+it('names a peer that has forgotten its steps in a restart', async () => {
+  const id = await write()
+  await network.peer('peer0.org3').stop()
+  await network.peer('peer0.org3').start()
+  await expect.poll(() => timelineOf(id)).toMatchObject({ missing: ['commit on peer0.org3'], silent: [] })
 })
 
 it('logs a transaction on every node at the level debug', async () => {

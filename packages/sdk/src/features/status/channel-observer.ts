@@ -22,6 +22,7 @@ import type {
 import { isSilent, namesOf } from './channel-status.ts'
 import { MAX_REPORTED_NAMES, OBSERVATION_LIFETIME_MS, OBSERVATION_TIMEOUT_MS, STALLED_AFTER_MS } from './limits.ts'
 import { knownDetails, type NodeProgress, silenceReason } from './node-progress.ts'
+import { RecentOutages } from './recent-outages.ts'
 
 /** Returns undefined if the node does not answer before the signal aborts. */
 type ProgressAsker = (
@@ -64,6 +65,7 @@ export class ChannelObserver {
   private running: Promise<ChannelObservation> | undefined
   /** The nodes that did not respond in the last round, and the monotonic time of that round. */
   private lastRound: { readonly silent: readonly string[]; readonly at: number } | undefined
+  private readonly outages = new RecentOutages()
   /** The nodes that lack blocks, each with its height and the monotonic time since which it has had that height. */
   private lagging = new Map<string, { readonly height: number; readonly since: number }>()
 
@@ -139,7 +141,7 @@ export class ChannelObserver {
     this.lastRound = { silent: namesOf(nodes.filter(isSilent)), at: environment.clock.monotonic() }
     const described = describe.of(self, { ...(await this.progress(self.mspId)), ...end })
     const own: ObservedNode = { ...described, chain: { result: 'same' }, chaincodes, isLocal: true }
-    const observation = observationOf(config, self.name, self.mspId, [own, ...nodes])
+    const observation = observationOf(config, self.name, self.mspId, [own, ...this.outages.discount(nodes, this.lastRound.at)])
     return this.withStalls({ ...observation, isSharedWithFabric, gateway: observed })
   }
 

@@ -37,8 +37,6 @@ const Answer = message('heddle.StepsAnswer', { steps: repeated(embed(1, Reported
 /** The steps that every member may see. How long a chaincode ran can depend on private data. */
 const SHARED: ReadonlySet<string> = new Set<StepName>(['order', 'commit', 'validate', 'fetch private data', 'store'])
 
-const IN_EVERY_COMMITTED: readonly StepName[] = ['endorse', 'order', 'commit']
-
 const micros = (ms: number): number => Math.max(0, Math.round(ms * 1000))
 
 function isVisible({ name, clientMspId }: ReportedStep, nodeMspId: string, callerMspId: string): boolean {
@@ -47,7 +45,7 @@ function isVisible({ name, clientMspId }: ReportedStep, nodeMspId: string, calle
 
 export interface TimelinesDeps {
   readonly channel: string
-  readonly self: Pick<DirectoryNode, 'name' | 'mspId'>
+  readonly self: Pick<DirectoryNode, 'name' | 'mspId' | 'role'>
   readonly steps: RecentSteps
   readonly clock: Clock
   readonly transport: Transport
@@ -84,7 +82,8 @@ export class Timelines {
       steps.filter((step) => isVisible(step, node.mspId, callerMspId)).map((step) => rowOf(step, node.name, at)),
     )
     const silent = answers.flatMap(({ node, steps }) => (steps === undefined ? node.name : []))
-    const missing = blockNumber === undefined ? [] : IN_EVERY_COMMITTED.filter((step) => !rows.some(({ name }) => name === step))
+    const peers = answers.flatMap(({ node, steps }) => (node.role === 'peer' && steps !== undefined ? node.name : []))
+    const missing = blockNumber === undefined ? [] : missingSteps(rows, peers)
     const status = code === undefined ? undefined : validationCodeName(code)
     return { transactionId, blockNumber, status, steps: inOrder(rows), missing, silent }
   }
@@ -119,6 +118,13 @@ export class Timelines {
       return { node, at: 0, steps: undefined }
     }
   }
+}
+
+/** Returns what a committed transaction's steps lack. A peer that has restarted answers, but has no steps. */
+function missingSteps(rows: readonly TimelineStep[], peers: readonly string[]): string[] {
+  const withoutCommit = peers.filter((peer) => !rows.some(({ name, node }) => name === 'commit' && node === peer))
+  const steps = ['endorse', 'order'].filter((step) => !rows.some(({ name }) => name === step))
+  return [...steps, ...withoutCommit.map((peer) => `commit on ${peer}`)]
 }
 
 /** Another organization's text could pose as advice, so only known steps and plain names are shown. */
