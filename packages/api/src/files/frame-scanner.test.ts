@@ -50,6 +50,7 @@ describe('scanFrames', () => {
 describe('classifyTail', () => {
   it.each([
     ['zeros', [Buffer.alloc(100)], 'unwritten'],
+    ['equal bytes other than zeros', [garbage(100)], 'torn'],
     ['zeros followed by garbage', [Buffer.alloc(100), garbage(1)], 'torn'],
     ['a later frame from before the bad one was durable', [garbage(20), frame('a', 5)], 'torn'],
     ['a later frame from after the bad one was durable', [garbage(20), frame('a', 5), frame('b', 6)], 'corrupt'],
@@ -57,6 +58,11 @@ describe('classifyTail', () => {
     ['such a frame inside the body of an intact one', [garbage(20), frame(frame('b', 6), 5)], 'torn'],
   ])('classifies %s', async (_, chunks, expected) => {
     expect(await classifyTail(fileOf(...chunks), layout, 0, 5)).toBe(expected)
+  })
+
+  it.each([0, 1, (1 << 20) - 1, 1 << 20, (1 << 20) + 1])('notices a single byte at %i among zeros', async (at) => {
+    const bytes = Buffer.alloc((1 << 20) + 2).fill(1, at, at + 1)
+    expect(await classifyTail(fileOf(bytes), layout, 0, 0)).toBe('torn')
   })
 
   it('finds a frame whose magic bytes straddle two read windows', async () => {

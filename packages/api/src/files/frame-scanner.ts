@@ -163,7 +163,8 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 async function isUnwritten(file: Pick<DiskFile, 'size' | 'read'>, offset: number): Promise<boolean> {
   for (let at = offset; at < file.size; at += READ_WINDOW_BYTES) {
     const bytes = await file.read(at, Math.min(READ_WINDOW_BYTES, file.size - at))
-    if (bytes.some((byte) => byte !== 0)) return false
+    // Bytes that equal their neighbors all equal the first. Comparing them natively is far faster than a loop over megabytes.
+    if (bytes[0] !== 0 || Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) !== 0) return false
   }
   return true
 }
