@@ -8,6 +8,7 @@ export const BUNDLED = config.include.map((folder) => folder.split('/').at(-2)!)
 
 /** The entries of the API that import nothing of Node. */
 const PORTABLE = 'block-store certificate-authority chaincode-runtime identity model ordering-service service state-db'
+const SIGNATURE_WORKER = 'identity-x509/signature-pool/worker'
 const NETWORK = [
   'sdk/index',
   'sdk/network/open-network',
@@ -45,7 +46,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   portable: PORTABLE.split(' ').map((entry) => `api/entries/${entry}`),
   client: ['client/index'],
   stub: ['chaincode-node/entries/stub'],
-  signer: ['identity-x509/signature-pool/worker'],
+  signer: [SIGNATURE_WORKER, 'identity-x509/crypto/providers'],
   worker: ['chaincode-node/runtimes/worker/worker', 'chaincode-node/runtimes/process/module-main'],
   sdk: ['sdk/index'],
   network: NETWORK,
@@ -64,8 +65,10 @@ const SEPARATE = [
   // They must link against any version of the API.
   'sdk/entries/version-check',
   'sdk/package-versions',
+  // A signature worker starts with this provider alone.
+  'identity-x509/crypto/openssl-crypto',
   // They run when they are imported.
-  ...PROGRAMS.signer!,
+  SIGNATURE_WORKER,
   ...PROGRAMS.worker!,
 ]
 

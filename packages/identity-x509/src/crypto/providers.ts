@@ -9,7 +9,7 @@ export type CryptoChoice = 'auto' | 'openssl' | 'noble'
 
 export const cryptoProviders: readonly CryptoProvider[] = [opensslCrypto, nobleCrypto]
 
-/** The providers whose keys a signature pool accepts. */
+/** The providers whose keys a signature pool accepts. A worker relies on OpenSSL's being the first. */
 export const poolProviders: readonly CryptoProvider[] = [...cryptoProviders, ed25519Crypto]
 
 let usable: boolean | undefined

@@ -72,7 +72,6 @@ export interface ThreadData {
 /** A message that carries a private key to a worker. */
 export interface KeyMessage {
   readonly id: number
-  readonly provider: number
   readonly pkcs8: Uint8Array
 }
 

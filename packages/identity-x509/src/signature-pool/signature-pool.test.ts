@@ -72,6 +72,24 @@ describe('a signature pool', () => {
     while (pool.threadNanoseconds === before)
   })
 
+  it('loads the other providers into a worker only for a key that needs them', async () => {
+    const hook = `import { registerHooks } from 'node:module'
+      registerHooks({ resolve(name, context, next) { if (name.startsWith('@noble/')) throw 'noble'; return next(name, context) } })`
+    const execArgv = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`]
+    const lost: unknown[] = []
+    const pool = threaded({
+      spawn: (url, options) => new Worker(url, { ...options, execArgv }),
+      onThreadLost: (reason) => lost.push(reason),
+    })
+    const list = jobs(400)
+    while (pool.threadNanoseconds === 0 && lost.length === 0) await pool.verifyAll(list)
+    expect(lost).toEqual([])
+
+    const edKey = ed25519Crypto.generateKeyPair()
+    while (lost.length === 0) await Promise.all(list.map(({ message }) => pool.sign(edKey, message)))
+    expect(lost[0]).toBe('noble')
+  })
+
   it('runs a few jobs synchronously, without workers', () => {
     const pool = threaded()
     expect(pool.verifyAll(jobs(4))).toEqual([false, true, true, false])

@@ -324,7 +324,7 @@ export class ThreadedSignaturePool implements SignaturePool {
     if (this.privateKeys >= MAX_PRIVATE_KEYS) return undefined
     this.privateKeys++
     const id = this.keyId(key)
-    this.workers.addKey({ id, provider, pkcs8: poolProviders[provider]!.exportPrivateKey(key) })
+    this.workers.addKey({ id, pkcs8: poolProviders[provider]!.exportPrivateKey(key) })
     return id
   }
 
