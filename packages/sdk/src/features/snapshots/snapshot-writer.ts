@@ -27,7 +27,7 @@ export interface SnapshotContent extends Omit<SnapshotInfo, 'hash'> {
   readonly config?: ChannelConfig
   /** The state, ordered by namespace and key. */
   readonly entries: AsyncIterable<StateEntry>
-  /** Yields every transaction ID once, in batches, in byte order. It is called several times. */
+  /** Yields every transaction ID once, in batches, in byte order. It may be called several times. */
   transactionIds(): AsyncIterable<readonly string[]> | Iterable<readonly string[]>
 }
 
@@ -36,6 +36,8 @@ const PROGRESS_INTERVAL_RECORDS = 4096
 const RECORD_STEPS = 5
 /** The transaction IDs that are in memory at once. They take at most about 30 MiB. */
 const MAX_COLLECTED_IDS = 100_000
+/** The ID of a valid transaction is a SHA-256 hash in hex. */
+const VALID_ID_BYTES = 64
 
 /**
  * Writes the files of a snapshot into an empty folder and syncs them. Memory use does not depend on the size of the ledger.
@@ -97,7 +99,7 @@ export async function writeSnapshot(
 export async function snapshotHash(content: SnapshotContent, progress: () => void): Promise<string> {
   const ignore = async () => {}
   // Writing a snapshot uses nothing else of a disk.
-  const nowhere = { open: async () => ({ append: ignore, datasync: ignore, close: ignore }) } as unknown as Disk
+  const nowhere = { open: async () => ({ append: ignore, truncate: ignore, datasync: ignore, close: ignore }) } as unknown as Disk
   return (await writeSnapshot(nowhere, '', content, progress)).hash
 }
 
@@ -107,13 +109,22 @@ export async function snapshotHash(content: SnapshotContent, progress: () => voi
  * collects those of the next lengths that fit in memory.
  */
 async function writeTransactionIds(files: RecordFiles, content: SnapshotContent): Promise<void> {
-  const counts = new Map<number, number>()
-  for await (const batch of content.transactionIds())
-    for (const txId of batch) {
-      const length = Buffer.byteLength(txId)
-      counts.set(length, (counts.get(length) ?? 0) + 1)
+  async function pass(written: number, visit: (txId: string, length: number) => void): Promise<void> {
+    for await (const batch of content.transactionIds()) {
+      for (const txId of batch) {
+        const length = Buffer.byteLength(txId)
+        visit(txId, length)
+        const flushing = length === written ? files.add(undefined, Buffer.from(txId)) : undefined
+        if (flushing !== undefined) await flushing
+      }
     }
+  }
+  // Few ledgers have an ID that comes before the valid ones, so the pass that counts the lengths already writes those.
+  const counts = new Map<number, number>()
+  await pass(VALID_ID_BYTES, (_, length) => counts.set(length, (counts.get(length) ?? 0) + 1))
   const lengths = [...counts.keys()].sort((a, b) => a - b)
+  if (lengths[0] === VALID_ID_BYTES) lengths.shift()
+  else await files.clear()
   while (lengths.length > 0) {
     const first = lengths.shift()!
     const collected = new Map<number, string[]>()
@@ -122,21 +133,14 @@ async function writeTransactionIds(files: RecordFiles, content: SnapshotContent)
       room -= counts.get(lengths[0]!)!
       collected.set(lengths.shift()!, [])
     }
-    for await (const batch of content.transactionIds()) {
-      for (const txId of batch) {
-        const length = Buffer.byteLength(txId)
-        collected.get(length)?.push(txId)
-        const flushing = length === first ? files.add(undefined, Buffer.from(txId)) : undefined
-        if (flushing !== undefined) await flushing
-      }
-    }
+    await pass(first, (txId, length) => collected.get(length)?.push(txId))
     for (const txIds of collected.values()) for (const txId of txIds) await files.add(undefined, Buffer.from(txId))
   }
 }
 
 /** The two files of one kind of record. */
 class RecordFiles {
-  private readonly hash = createHash('sha256')
+  private hash = createHash('sha256')
   /** The number of records in each namespace. Records without a namespace are counted under undefined. */
   private readonly counts = new Map<string | undefined, number>()
   private pending: Uint8Array[] = [Uint8Array.of(FORMAT_BYTE)]
@@ -158,6 +162,15 @@ class RecordFiles {
     }
     const pause = this.onRecord()
     return this.pendingBytes < CHUNK_BYTES ? pause : this.flush()
+  }
+
+  /** Discards the records that were added. */
+  async clear(): Promise<void> {
+    this.hash = createHash('sha256')
+    this.counts.clear()
+    this.pending = [Uint8Array.of(FORMAT_BYTE)]
+    this.pendingBytes = 0
+    await this.file?.truncate(0)
   }
 
   /** Returns the hashes of the data and metadata files, or undefined if there are no records and hence no files. */
