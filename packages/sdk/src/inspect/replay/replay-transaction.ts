@@ -51,6 +51,8 @@ export interface ReplayCode {
 export interface ReplaySetup {
   readonly ledger: InspectedLedger
   readonly transient: ReadonlyMap<string, Uint8Array>
+  /** The result of `findCall` for that ledger and transient data. */
+  readonly call: Awaited<ReturnType<typeof findCall>>
   /** Returns the code for a version of a chaincode. `otherVersion` is set if only other code is left. */
   code(name: string, version: string): Promise<ReplayCode | undefined>
 }
@@ -63,8 +65,11 @@ const NO_SIGNATURE = new Uint8Array(1)
  *
  * @throws ReplayError
  */
-export async function replayTransaction(transactionId: string, { ledger, transient, code }: ReplaySetup): Promise<ReplayResult> {
-  const { at, proposal, committed, endorsedVersion, config, creator } = await findCall(ledger, transactionId, transient)
+export async function replayTransaction(
+  transactionId: string,
+  { ledger, transient, call, code }: ReplaySetup,
+): Promise<ReplayResult> {
+  const { at, proposal, committed, endorsedVersion, config, creator } = call
   const state = new PastState(ledger, at, committed.rwset)
   const loaded = new Map<string, ReplayCode>()
   let trace: Trace = { stack: [], calls: [], omitted: 0 }
@@ -147,7 +152,7 @@ export async function replayTransaction(transactionId: string, { ledger, transie
  *
  * @throws ReplayError REPLAY_UNKNOWN_TRANSACTION, REPLAY_NOT_A_CALL
  */
-export async function findCall(ledger: InspectedLedger, transactionId: string, transient: ReplaySetup['transient'] = new Map()) {
+export async function findCall(ledger: InspectedLedger, transactionId: string, transient: ReplaySetup['transient']) {
   const at = await ledger.transaction(transactionId)
   const block = at && (await ledger.block(at.blockNumber))
   if (at === undefined || block === undefined) {

@@ -66,8 +66,10 @@ export async function replayOnPeer(
     const at = await held.transaction(transactionId)
     if (at !== undefined && at.blockNumber >= (held.first ?? 0) && at.blockNumber < held.height) holders.push(each)
   }
-  const { creator } = await findCall(given ?? (holders[0] ?? named ?? first).ledger, transactionId)
-  const peer = holders.find(({ mspId }) => mspId === creator.mspId) ?? holders[0] ?? first
+  const transient = new Map(Object.entries(options.transient ?? {}).map(([key, value]) => [key, Buffer.from(value)]))
+  const searched = given ?? (holders[0] ?? named ?? first).ledger
+  const foundCall = await findCall(searched, transactionId, transient)
+  const peer = holders.find(({ mspId }) => mspId === foundCall.creator.mspId) ?? holders[0] ?? first
   const ledger = given ?? peer.ledger
   const loaded = new Map<string, ReplayCode>()
   const code: ReplaySetup['code'] = async (name, version) => {
@@ -90,8 +92,8 @@ export async function replayOnPeer(
       const chaincode = resolveChaincode(name, { ...settings, indexes: deployed?.indexes ?? [] }, channels.members, config.base)
       loaded.set(name, { indexes: await indexesOf(chaincode, config.base), instance: await own.instantiate(chaincode) })
     }
-    const transient = new Map(Object.entries(options.transient ?? {}).map(([key, value]) => [key, Buffer.from(value)]))
-    return await replayTransaction(transactionId, { ledger, transient, code })
+    const call = ledger === searched ? foundCall : await findCall(ledger, transactionId, transient)
+    return await replayTransaction(transactionId, { ledger, transient, call, code })
   } finally {
     for (const { instance } of loaded.values()) await instance.close()
   }
