@@ -41,7 +41,8 @@ export class LiveFile implements AsyncDisposable {
     const handle = await open(path, 'r')
     const stored = {
       size: (await handle.stat()).size,
-      read: (offset: number, length: number) => readAt(handle, offset, length).catch(failedRead(path)),
+      read: (offset: number, length: number, scratch?: Uint8Array) =>
+        readAt(handle, offset, length, scratch).catch(failedRead(path)),
     }
     const content = await unpacked(stored).catch((error: unknown) => handle.close().then(() => Promise.reject(error)))
     return new LiveFile(path, handle, stored, content, mark)
@@ -83,8 +84,14 @@ export class LiveFile implements AsyncDisposable {
     const pruned = Math.max(0, (start?.first ?? 0) - header.base)
     let [bytes, frames] = [pruned > 0 ? start!.offset : SEGMENT_HEADER_BYTES, pruned]
     let firstFrame: Uint8Array | undefined
-    for await (const { end, body } of scanFrames(this, layout, bytes)) {
-      if (frames === 0) firstFrame = body
+    // Buffers count toward the heap's limit, so a file's worth of them would cause full garbage collections.
+    let scratch = Buffer.alloc(0)
+    const read = (offset: number, length: number) => {
+      if (length > scratch.length) scratch = Buffer.allocUnsafeSlow(length)
+      return this.content.read(offset, length, scratch)
+    }
+    for await (const { end, body } of scanFrames({ size: this.size, read }, layout, bytes)) {
+      if (frames === 0) firstFrame = Buffer.from(body)
       frames++
       bytes = end
     }
@@ -104,11 +111,12 @@ export class LiveFile implements AsyncDisposable {
 }
 
 /** Bytes that are gone read as zeros, because a node truncates only reserved space and torn writes. */
-async function readAt(handle: FileHandle, offset: number, length: number): Promise<Uint8Array> {
-  const buffer = Buffer.alloc(length)
-  for (let done = 0, count = -1; done < length && count !== 0; done += count)
+async function readAt(handle: FileHandle, offset: number, length: number, scratch?: Uint8Array): Promise<Uint8Array> {
+  const buffer = scratch?.subarray(0, length) ?? Buffer.allocUnsafeSlow(length)
+  let done = 0
+  for (let count = -1; done < length && count !== 0; done += count)
     count = (await handle.read(buffer, done, length - done, offset + done)).bytesRead
-  return buffer
+  return buffer.fill(0, done)
 }
 
 /** Returns a handler that adds the file's path, which Node's error for a failed read lacks. */
