@@ -48,7 +48,7 @@ const PACKAGE_EXAMPLES = Object.entries({
 
 /** The snippets of each page. */
 const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
-  [README]: ['compose.ts', 'memory-ordering.ts'],
+  [README]: ['compose.ts'],
   [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts', 'variables.yaml', 'regions.yaml', 'machines.yaml'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['network.yaml', 'excerpt of package.json', 'asset-contract.cjs', 'run-contract.ts'],
@@ -220,11 +220,6 @@ describe(README, () => {
     return (await output(README, 'edited.ts')).trim().split('\n').at(-1)
   }
   const report = 'console.log(network.status().ordering, (await bank.evaluate.list())[0].owner)'
-
-  it('runs a network on the plugin of memory-ordering.ts', async () => {
-    const [, selection] = /Select it with `([^`]+)`/.exec(read(README))!
-    expect(await runEdited((code) => code.replace(/ordering: .*\n.*/, selection!) + report)).toBe('memory-ordering BankMSP')
-  })
 
   it('continues compose.ts with a migration', async () => {
     const { code: swap } = blocksOf(README).find(({ title }) => title === CONTINUED)!
