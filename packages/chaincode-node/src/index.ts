@@ -13,7 +13,7 @@ export type { MessageStream } from './protocol/message-stream.ts'
 export { forEachLine } from './runtimes/worker/console-lines.ts'
 export type { Chaincode, ChaincodeFunction, LoadedChaincode } from './shim/chaincode.ts'
 export { ChaincodeStub } from './shim/chaincode-stub.ts'
-export { type LedgerOperation, type LedgerReply, type PlainError, plainError } from './shim/ledger-messages.ts'
+export { type LedgerOperation, type LedgerReply, ledgerReply, type PlainError, plainError } from './shim/ledger-messages.ts'
 export { loadChaincode } from './shim/load-module.ts'
 export type {
   HistoryQueryIterator,

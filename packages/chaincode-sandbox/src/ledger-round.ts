@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { ChaincodeError, type LedgerAccess } from '@heddle/api/chaincode-runtime'
 import type { LedgerOperation, LedgerReply } from '@heddle/chaincode-node'
-import { plainError } from '@heddle/chaincode-node'
+import { ledgerReply, plainError } from '@heddle/chaincode-node'
 
 /** How long one invocation's ledger calls may occupy the peer's thread before other work gets a turn. */
 const TIME_SLICE_MS = 5
@@ -60,10 +60,10 @@ export async function executeRound(
   for (const [number, method, ...args] of operations) {
     try {
       const value = await call(method, args)
-      if (number !== 0) replies.push([number, true, value])
+      if (number !== 0) replies.push(ledgerReply(ledger, number, true, value))
     } catch (error) {
       if (number === 0 || bytes > maxBytes || signal.aborted) throw error
-      replies.push([number, false, plainError(error)])
+      replies.push(ledgerReply(ledger, number, false, plainError(error)))
     }
   }
   return replies

@@ -16,8 +16,11 @@ it.each([
   ["await Promise.all([...'abcdefgh'].map((key) => stub.putPrivateData('shared', key, 'v')))", 117905],
   ["for (const key of 'abc') await stub.putPrivateData('shared', key, 'v'.repeat(5000))", 189299],
 ])('needs no more fuel than before for: %s', async (code, before) => {
-  const ledger = new FakeLedger({ a: '1', b: '2' })
-  ledger.collections.set('shared', new FakeLedger())
-  expect((await invoke(chaincode, [code], ledger)).status).toBe(200)
-  expect(peer.fuelUsed).toBeLessThanOrEqual(before)
+  // Private writes are awaited only near the limit.
+  for (const resultsBytesLeft of [0, 2 ** 23]) {
+    const ledger = Object.assign(new FakeLedger({ a: '1', b: '2' }), { resultsBytesLeft })
+    ledger.collections.set('shared', new FakeLedger())
+    expect((await invoke(chaincode, [code], ledger)).status).toBe(200)
+    expect(peer.fuelUsed).toBeLessThanOrEqual(before)
+  }
 })

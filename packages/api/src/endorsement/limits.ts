@@ -20,6 +20,11 @@ export interface SimulationLimits {
   readonly maxCalls: number
 }
 
+/** A ledger that says how far its transaction is from `maxResultsBytes`, so that a runtime knows which writes cannot exceed that. */
+export interface LimitedLedger {
+  readonly resultsBytesLeft: number
+}
+
 /** The total size of the proposals in flight, their reads, and the results that no server has taken yet. Each is copied a few times on its way. */
 export const MAX_PENDING_ENDORSEMENT_BYTES = 256 * 1024 * 1024
 /** What an argument or a transient value counts beyond its size, for its objects in the peer and in the chaincode's thread. */

@@ -1,12 +1,25 @@
 import type { LedgerAccess } from '@heddle/api/chaincode-runtime'
+import type { LimitedLedger } from '@heddle/api/internal/endorsement/limits'
 import { errorCatalog, HeddleError, messageOf } from '@heddle/api/internal/model/errors'
 import { ChaincodeError } from '@heddle/api/internal/ports/chaincode-errors'
 
 /** A chaincode's call of the ledger: its number (0 if no reply is needed), the method, and the arguments. */
 export type LedgerOperation = readonly [number: number, method: keyof LedgerAccess, ...args: readonly unknown[]]
 
-/** The reply to an operation: its number, whether it succeeded, and the value or the error. */
-export type LedgerReply = readonly [number: number, ok: boolean, value: unknown]
+/**
+ * The reply to an operation: its number, whether it succeeded, the value or the error, and the bytes of private writes that the chaincode
+ * may then make without waiting. Without those, it waits for each.
+ */
+export type LedgerReply = readonly [number: number, ok: boolean, value: unknown, bytesLeft?: number]
+
+/** A runtime with little memory must not hold many writes. */
+const MAX_UNAWAITED_BYTES = 1024 * 1024
+
+/** Returns the reply to an operation that has just ended. */
+export function ledgerReply(ledger: LedgerAccess, number: number, ok: boolean, value: unknown): LedgerReply {
+  const { resultsBytesLeft = 0 } = ledger as Partial<LimitedLedger>
+  return [number, ok, value, Math.min(resultsBytesLeft, MAX_UNAWAITED_BYTES)]
+}
 
 /** An error in a form that can be sent to another thread or process. */
 export interface PlainError {

@@ -4,11 +4,7 @@ import { defaultSimulationLimits, type SimulationLimits } from '@heddle/api/inte
 import type { Awaitable } from '@heddle/api/utilities'
 import { compact, type LedgerOperation, type LedgerReply, type PlainError, restoredError } from './ledger-messages.ts'
 
-/**
- * Private writes are awaited again once a call has written this much, so that chaincode can catch the error of a transaction that is too
- * large, and a runtime with little memory holds few of them.
- */
-const MAX_UNAWAITED_BYTES = 1024 * 1024
+/** What a write that is not awaited takes in memory beyond its key and value. It must be at least what the host counts for an entry. */
 const WRITE_OVERHEAD_BYTES = 128
 
 interface Waiting {
@@ -22,11 +18,12 @@ interface Waiting {
  * A proxy for the ledger, for chaincode that runs in another thread or process. Reads are sent to the host and awaited;
  * all reads issued before the next microtask go in one message. Writes are not awaited and travel with the next
  * message, at the latest with the response. They are checked locally, so chaincode sees the same errors as with any
- * other ledger; only a transaction that grows too large fails as a whole.
+ * other ledger; only a transaction that a public write makes too large fails as a whole.
  *
  * After a paged query, or when another chaincode may have run one, only the host knows whether the transaction may
  * still write, so writes are awaited too. The same holds after a query of private data. The first write to a collection
- * is awaited, because only the host knows the collections and their members.
+ * is awaited, because only the host knows the collections and their members. So is a private write that might make the
+ * transaction too large, so that chaincode can catch that error.
  */
 export class RemoteLedger implements LedgerAccess {
   private readonly send: (operations: readonly LedgerOperation[]) => void
@@ -36,7 +33,8 @@ export class RemoteLedger implements LedgerAccess {
   private count = 0
   private scheduled = false
   private awaitsWrites: boolean
-  private unawaitedBytes = MAX_UNAWAITED_BYTES
+  /** The size of the writes that surely fit into the transaction. It is at most 0 while a request is open, which may add any amount. */
+  private bytesLeft = 0
   /** The collections that have accepted a write. */
   private writable: Set<string> | undefined
 
@@ -63,9 +61,11 @@ export class RemoteLedger implements LedgerAccess {
 
   /** Settles the calls that the host has replied to. */
   receive(answers: readonly LedgerReply[]): void {
-    for (const [number, ok, value] of answers) {
+    // An array pattern would create an iterator, which costs fuel in the sandbox.
+    for (const { 0: number, 1: ok, 2: value, 3: bytesLeft = 0 } of answers) {
       const waiting = this.waiting.get(number)
-      this.waiting.delete(number)
+      // The writes since the last request are subtracted already.
+      if (this.waiting.delete(number) && this.waiting.size === 0) this.bytesLeft += bytesLeft
       if (ok && waiting?.collection !== undefined) this.writable = (this.writable ?? new Set()).add(waiting.collection)
       if (ok) waiting?.resolve(value)
       else waiting?.reject(restoredError(value as PlainError))
@@ -148,6 +148,7 @@ export class RemoteLedger implements LedgerAccess {
   private request<T>(method: keyof LedgerAccess, ...args: readonly unknown[]): Promise<T> {
     const number = ++this.count
     this.pending.push([number, method, ...args])
+    this.bytesLeft = 0
     if (!this.scheduled) {
       this.scheduled = true
       queueMicrotask(() => {
@@ -175,8 +176,8 @@ export class RemoteLedger implements LedgerAccess {
     key: string,
     ...args: readonly unknown[]
   ): Awaitable<void> {
-    if (this.writable?.has(collection) && size < this.unawaitedBytes) return this.write(key, size, method, key, ...args)
-    this.unawaitedBytes -= size
+    if (this.writable?.has(collection) && key.length + size + WRITE_OVERHEAD_BYTES <= this.bytesLeft)
+      return this.write(key, size, method, key, ...args)
     const written = this.request<void>(method, key, ...args)
     this.waiting.get(this.count)!.collection = collection
     return written
@@ -185,7 +186,7 @@ export class RemoteLedger implements LedgerAccess {
   private write(key: string, size: number, method: keyof LedgerAccess, ...args: readonly unknown[]): Awaitable<void> {
     if (this.awaitsWrites) return this.request(method, ...args)
     checkWritten(key, size, this.limits)
-    this.unawaitedBytes -= key.length + size + WRITE_OVERHEAD_BYTES
+    this.bytesLeft -= key.length + size + WRITE_OVERHEAD_BYTES
     this.enqueue(method, ...args)
   }
 }

@@ -2,7 +2,7 @@ import type { ChaincodeResponse, HistoryPage, KeyModification, LedgerAccess, Que
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { checkEvent, checkKey } from '@heddle/api/internal/endorsement/argument-checks'
-import type { SimulationLimits } from '@heddle/api/internal/endorsement/limits'
+import type { LimitedLedger, SimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import { calledEventWrite, type EmittedEvent } from '@heddle/api/internal/model/called-events'
 import { invocationEnded } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable } from '@heddle/api/utilities'
@@ -39,7 +39,7 @@ export interface InvocationLedgerOptions {
 }
 
 /** The view of the ledger for one invocation of one chaincode. It rejects every call after the invocation has ended. */
-export class InvocationLedger implements LedgerAccess {
+export class InvocationLedger implements LedgerAccess, LimitedLedger {
   private readonly options: InvocationLedgerOptions
   private readonly simulator: TransactionSimulator
   private readonly namespace: string
@@ -58,6 +58,10 @@ export class InvocationLedger implements LedgerAccess {
     this.options = options
     this.simulator = options.simulator
     this.namespace = options.frame.chaincode
+  }
+
+  get resultsBytesLeft(): number {
+    return this.simulator.resultsBytesLeft
   }
 
   private get state(): CallState {

@@ -271,6 +271,10 @@ export class TransactionSimulator {
     return this.wrote
   }
 
+  get resultsBytesLeft(): number {
+    return this.limits.maxResultsBytes - this.bytes
+  }
+
   /** Checks that the transaction may make a write of this size, and counts it. */
   checkWrite(key: string, size: number): void {
     if (this.paged) throw pagedAndWrite('a write after a paged query')

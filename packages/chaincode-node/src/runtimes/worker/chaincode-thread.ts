@@ -4,7 +4,14 @@ import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { interrupted } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable, Clock } from '@heddle/api/utilities'
 import { InFlightMap, writeLogLine } from '@heddle/api/utilities'
-import { compact, type LedgerOperation, type LedgerReply, plainError, restoredError } from '../../shim/ledger-messages.ts'
+import {
+  compact,
+  type LedgerOperation,
+  type LedgerReply,
+  ledgerReply,
+  plainError,
+  restoredError,
+} from '../../shim/ledger-messages.ts'
 import type { Isolate, IsolateKind } from './isolate.ts'
 import { MemoryMonitor } from './memory-monitor.ts'
 import { packInvocation } from './packed-invocation.ts'
@@ -228,8 +235,8 @@ export class ChaincodeThread {
         continue
       }
       const value = attempt(task.ledger, operation)
-      if (value instanceof Promise) void value.then(([ok, result]) => this.answer(id, [[number, ok, result]]))
-      else answers.push([number, value[0], value[1]])
+      if (value instanceof Promise) void value.then((outcome) => this.answer(id, [ledgerReply(task.ledger, number, ...outcome)]))
+      else answers.push(ledgerReply(task.ledger, number, value[0], value[1]))
     }
     if (answers.length > 0) this.answer(id, answers)
   }
