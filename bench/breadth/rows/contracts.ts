@@ -97,6 +97,16 @@ export default [
     contract.submit('hide', { transient: { assets: JSON.stringify(assetsOf(random, size)) } }),
   ),
   {
+    name: 'private writes in one call, worker',
+    baseline: 'public ones',
+    sizes: [100, 1_000],
+    async prepare(input) {
+      const { plain } = await contracts(input, 'worker')
+      const on = (name: string) => () => answers(input.size, plain.submit(name, textOf(input.random, 8), `${input.size}`))
+      return [on('putPrivate'), on('putMany')]
+    },
+  },
+  {
     name: 'inserts after fillIndexes()',
     baseline: 'without it',
     sizes: [30, 300],
