@@ -53,6 +53,20 @@ function typed(name: string, runtime: string, sizes: Row['sizes'], call: Call, c
 const read: Call = (contract, ids) => contract.evaluate('read', ids)
 const insert: Call = (contract, _, { random, size }) => contract.submit('insert', JSON.stringify(assetsOf(random, size)))
 
+/** An evaluation has the time of the chaincode and its simulation. A submission adds that of the commit. */
+function privateWrites(mode: 'evaluate' | 'submit'): Row {
+  return {
+    name: `private writes in one call, ${mode}`,
+    baseline: 'public ones',
+    sizes: [100, 1_000],
+    async prepare(input) {
+      const { plain } = await contracts(input, 'worker')
+      const on = (name: string) => () => answers(input.size, plain[mode](name, textOf(input.random, 8), `${input.size}`))
+      return [on('putPrivate'), on('putMany')]
+    },
+  }
+}
+
 type Deployed = { readonly module?: string; readonly runtime?: string; readonly server?: string }
 
 /** Starts the plain chaincode on fabric-shim's server, which speaks the same protocol as chaincode in Go or Java. */
@@ -96,16 +110,8 @@ export default [
   typed('records of a private table', 'worker', [20, 200], (contract, _, { random, size }) =>
     contract.submit('hide', { transient: { assets: JSON.stringify(assetsOf(random, size)) } }),
   ),
-  {
-    name: 'private writes in one call, worker',
-    baseline: 'public ones',
-    sizes: [100, 1_000],
-    async prepare(input) {
-      const { plain } = await contracts(input, 'worker')
-      const on = (name: string) => () => answers(input.size, plain.submit(name, textOf(input.random, 8), `${input.size}`))
-      return [on('putPrivate'), on('putMany')]
-    },
-  },
+  privateWrites('evaluate'),
+  privateWrites('submit'),
   {
     name: 'inserts after fillIndexes()',
     baseline: 'without it',
