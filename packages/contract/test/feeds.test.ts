@@ -193,6 +193,18 @@ it.each<[string, z.ZodType, string | number, unknown[]]>([
   expect(await untilEnd(network, client.changes({ startBlock: 0 }))).toMatchObject(keys.map((key) => ({ key, value: undefined })))
 })
 
+it('gives each change of a block its own caller', async () => {
+  await using network = await start()
+  await network.channel('main').setBatchTimeout(200)
+  const names = ['client', 'client', 'admin', 'client']
+  const clients = names.map((as) => network.gateway('Farm', { as }).contract(first))
+  const endorsed = await Promise.all(clients.map((client, n) => client.newProposal.make(lots(n)).endorse()))
+  for (const commit of await Promise.all(endorsed.map((each) => each.submit()))) await commit.getStatus()
+  const changes = await untilEnd(network, clients[0]!.changes({ startBlock: 0 }))
+  const callers = changes.map((change) => [change.table === 'lots' && change.key.n, change.caller.name.toLowerCase()])
+  expect(callers.sort()).toEqual(names.map((name, n) => [n, expect.stringContaining(name)]))
+})
+
 it('gives an empty name for a caller whose certificate is ambiguous', async () => {
   await using network = await start()
   const { mspId, privateKey, certificate } = network.organization('Farm').identity('client')

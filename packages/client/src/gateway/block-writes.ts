@@ -46,23 +46,33 @@ export function* writesByTransaction(
     const { seconds = 0, nanos = 0 } = view.channelHeader.timestamp ?? {}
     const { mspid: mspId, idBytes: certificate } = SerializedIdentity.decode(view.creator)
     const time = new Date(Number(seconds) * 1000 + Math.floor(nanos / 1e6))
-    const at = { blockNumber: block.number, transactionId: view.txId, time, creator: { mspId, certificate } }
+    const creator = { mspId, certificate }
+    const [blockNumber, transactionId] = [block.number, view.txId]
+    // Each object names the common fields, because V8 takes many times as long to add fields to a spread.
     yield [
       // The ledger takes an empty value for a deletion. The value is a copy, because a peer in this process may still use the block.
-      ...(own?.kv.writes ?? []).map(({ key, isDelete, value }) => ({
-        ...at,
-        key,
-        value: isDelete || value.length === 0 ? undefined : new Uint8Array(value),
-      })),
+      ...(own?.kv.writes ?? []).map(({ key, isDelete, value }) => {
+        const copy = isDelete || value.length === 0 ? undefined : new Uint8Array(value)
+        return { blockNumber, transactionId, time, creator, key, value: copy }
+      }),
       ...(own?.collections ?? []).flatMap(({ name: collection, hashed }) =>
         hashed.hashedWrites.map(({ keyHash, isDelete }) => ({
-          ...at,
+          blockNumber,
+          transactionId,
+          time,
+          creator,
           collection,
           keyHash: toHex(keyHash),
           isDelete,
         })),
       ),
-      ...(emitted ? split({ eventName: emitted.name, payload: emitted.payload }) : []).map((event) => ({ ...at, event })),
+      ...(emitted ? split({ eventName: emitted.name, payload: emitted.payload }) : []).map((event) => ({
+        blockNumber,
+        transactionId,
+        time,
+        creator,
+        event,
+      })),
     ]
   }
 }

@@ -21,7 +21,9 @@ const FORMAT = /^(\d{1,16})(?::([^:]*)(?::(?:(\d{1,9})@([^:]+))?(?::([0-9a-f]{64
 
 export function formatPosition({ startBlock, afterTransactionId, handled, stream, ledger, previousHash }: Position): string {
   const hash = previousHash && toHex(previousHash)
-  return [startBlock, afterTransactionId, handled && `${handled}@${stream}`, ledger, hash].join(':').replace(/:+$/, '')
+  const parts = [startBlock, afterTransactionId, handled && `${handled}@${stream}`, ledger, hash]
+  // Unlike `join`, concatenation copies nothing until the text is read, and most positions never are.
+  return parts.reduceRight<string>((rest, part = '') => (rest === '' ? `${part}` : `${part}:${rest}`), '')
 }
 
 /** @throws GatewayError GATEWAY_BAD_ARGUMENT */

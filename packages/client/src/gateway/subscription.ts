@@ -62,7 +62,7 @@ export interface EventSource<T, Out> {
 export interface Placement {
   /** Returns the position after the item. */
   end(): string
-  /** Returns those events or writes of one transaction that follow the stream's start. Call it for each transaction, in order. */
+  /** Adds a position to the events or writes of one transaction, and returns those that follow the stream's start. Call it for each transaction, in order. */
   parts<P extends { readonly blockNumber: number; readonly transactionId: string }>(
     parts: readonly P[],
   ): (P & { readonly position: string })[]
@@ -192,8 +192,9 @@ export class Subscription<T, Out> {
       parts: (parts) =>
         parts
           .map((part, i) => {
-            const at = { startBlock: part.blockNumber, afterTransactionId: part.transactionId, handled: i + 1 }
-            return { ...part, position: this.format({ ...at, stream: this.source.stream }) }
+            const { blockNumber: startBlock, transactionId: afterTransactionId } = part
+            const at = { startBlock, afterTransactionId, handled: i + 1, stream: this.source.stream, ledger: this.ledger }
+            return Object.assign(part, { position: formatPosition(at) })
           })
           .slice(parts[0] && this.handledOf(parts[0])),
     }

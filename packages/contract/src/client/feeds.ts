@@ -117,9 +117,7 @@ class Misfit extends Error {}
 export function eventsOf(host: FeedHost, model: Model | undefined, { onUnreadable, ...options }: UnreadableOption = {}) {
   return flatMapped(host.events(options, split), async function* ({ blockNumber, transactionId, position, ...event }) {
     const at = { blockNumber, transactionId, position }
-    yield* await unlessMisfit(host, onUnreadable, subjectOf({ event }), at, async () => [
-      { ...(await decodeEvent(model, event)), ...at },
-    ])
+    yield* await unlessMisfit(host, onUnreadable, { event }, at, async () => [{ ...(await decodeEvent(model, event)), ...at }])
   })
 }
 
@@ -131,14 +129,18 @@ export function changesOf(
   const blocks = events ? host.writesAndEvents(options, split) : host.writes(options)
   return flatMapped(blocks, async function* ({ blockNumber, position, writes }) {
     const changes: Positioned[] = []
+    let caller: Caller | undefined
     try {
-      for (const { creator, time, transactionId, position, ...write } of writes) {
+      for (const write of writes) {
         // Indexes and maintenance change no record.
         if ('key' in write && write.key.startsWith('heddle/')) continue
+        const { creator, time, transactionId, position } = write
+        // A caller parses its certificate once, so consecutive changes of one client share it.
+        if (caller?.mspId !== creator.mspId || caller.certificate !== textOf(creator.certificate))
+          caller = callerOf({ mspid: creator.mspId, idBytes: creator.certificate })
         const at = { blockNumber, transactionId, position }
-        const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
-        for (const change of await unlessMisfit(host, onUnreadable, subjectOf(write), at, () => changeOf(model, write)))
-          changes.push(Object.assign(change, by))
+        for (const change of await unlessMisfit(host, onUnreadable, write, at, () => changeOf(model, write)))
+          changes.push(Object.assign(change, at, { time, caller }))
       }
     } catch (error) {
       // Whoever resumes after the error's position must have had everything before it.
@@ -176,7 +178,8 @@ async function decodeEvent(model: Model | undefined, { name, payload }: StoredEv
 async function changeOf(model: Model, write: Written): Promise<object[]> {
   const { tables = {} } = model
   if ('event' in write) return [{ kind: 'event', ...(await decodeEvent(model, write.event)) }]
-  if (write.collection !== undefined) return [{ ...write, kind: 'private' }]
+  if (write.collection !== undefined)
+    return [{ collection: write.collection, keyHash: write.keyHash, isDelete: write.isDelete, kind: 'private' }]
   const { key, value } = write
   if (isCounterKey(key)) {
     if (value === undefined || !isAdditionKey(key)) return []
@@ -213,7 +216,7 @@ async function decode(kind: Versioned, stored: unknown): Promise<unknown> {
 async function unlessMisfit(
   host: FeedHost,
   onUnreadable: UnreadableOption['onUnreadable'],
-  subject: string,
+  write: Written,
   at: Positioned,
   read: () => Promise<object[]>,
 ): Promise<object[]> {
@@ -221,7 +224,7 @@ async function unlessMisfit(
     return await read()
   } catch (cause) {
     if (!(cause instanceof Misfit)) throw cause
-    const problem = `${subject.slice(0, 200)} in block ${at.blockNumber} does not fit the contract (${cause.message})`
+    const problem = `${subjectOf(write).slice(0, 200)} in block ${at.blockNumber} does not fit the contract (${cause.message})`
     const error = host.unreadable(`${problem.replace(/\p{Cc}/gu, ' ')}; add an upgrade, or skip it with onUnreadable`, at)
     if (onUnreadable === undefined) throw error
     await onUnreadable(error as never)
