@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import process from 'node:process'
 import { PassThrough, type Readable } from 'node:stream'
 import { FairPool } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
@@ -44,7 +45,12 @@ export class EventStreams {
         `too many event streams are open: the limit is ${MAX_STREAMS_PER_CALLER} per identity and ${MAX_STREAMS} in all`,
       )
     const ended = new AbortController()
-    const body = new PassThrough()
+    const body = new PassThrough({
+      // The events of one tick become one chunk of the response, because each chunk costs as much as an event.
+      writev(writes, done) {
+        this._write(Buffer.concat(writes.map(({ chunk }) => chunk)), 'buffer' as BufferEncoding, done)
+      },
+    })
     this.streams.add(ended)
     body.once('close', () => {
       ended.abort()
@@ -70,6 +76,10 @@ export class EventStreams {
   private async pump(messages: AsyncIterable<Message>, body: PassThrough, signal: AbortSignal): Promise<void> {
     try {
       for await (const [id, data] of messages) {
+        if (body.writableCorked === 0) {
+          body.cork()
+          process.nextTick(() => body.uncork())
+        }
         if (body.write(`id: ${id}\ndata: ${JSON.stringify(data())}\n\n`)) continue
         await once(body, 'drain', { signal: AbortSignal.any([signal, AbortSignal.timeout(STALL_TIMEOUT_MS)]) })
       }

@@ -8,6 +8,11 @@ const { rawJSON, isRawJSON } = JSON as unknown as {
 
 export { isRawJSON }
 
+/** Returns false for most texts that are not JSON. The parser's error would cost more than the rest of an event. */
+export function mayBeJson(text: string): boolean {
+  return /^\s*(?:[[{"]|(?:true|false|null|-?\d[-+.\deE]*)\s*$)/.test(text)
+}
+
 /** Returns whether a text has too many objects and arrays to be parsed. Brackets in strings count too. */
 export function hasTooManyContainers(text: string): boolean {
   const opening = /[[{]/g

@@ -5,7 +5,7 @@ import type { CallerOf } from '../caller.ts'
 import { contractMetadata } from '../contract-metadata.ts'
 import { found, RestError } from '../errors.ts'
 import { checkValues } from '../exact-numbers.ts'
-import { hasTooManyContainers, isTooDeep, longNumbersIn, parseExactly } from '../json.ts'
+import { hasTooManyContainers, isTooDeep, longNumbersIn, mayBeJson, parseExactly } from '../json.ts'
 import {
   CHAINCODE,
   COMMIT_STATUS,
@@ -142,7 +142,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
 export function resultView(bytes: Uint8Array): ResultView {
   const view = valueView(bytes, Number.POSITIVE_INFINITY)
-  if (view.text === undefined || hasTooManyContainers(view.text)) return view
+  if (view.text === undefined || !mayBeJson(view.text) || hasTooManyContainers(view.text)) return view
   try {
     const json = parseExactly(view.text)
     return isTooDeep(json) || longNumbersIn(json).length > 0 ? view : { ...view, json }

@@ -61,8 +61,12 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
       const stream = streams.open(caller, async function* (signal, reached) {
         const start = await startOf(request, inspector)
         reached(start)
-        for await (const { payload, position: _, ...event } of client.chaincodeEvents(chaincode, { after: start, signal }))
-          yield [`${event.blockNumber}:${event.transactionId}`, () => ({ ...event, payload: resultView(payload) })]
+        const events = client.chaincodeEvents(chaincode, { after: start, signal })
+        for await (const { blockNumber, transactionId, chaincodeName, eventName, payload } of events)
+          yield [
+            `${blockNumber}:${transactionId}`,
+            () => ({ blockNumber, transactionId, chaincodeName, eventName, payload: resultView(payload) }),
+          ]
       })
       return sendStream(reply, stream)
     },

@@ -1,6 +1,7 @@
 // The views of single fields of a ledger.
 
 import { isUtf8 } from 'node:buffer'
+import { StringDecoder } from 'node:string_decoder'
 import { readCertificate } from '@heddle/api/internal/model/pem'
 import type { Version } from '@heddle/api/model'
 import { decoded, SerializedIdentity, sha256Hex } from '@heddle/api/model'
@@ -17,8 +18,8 @@ export function valueView(bytes: Uint8Array, limit = DETAIL_VALUE_BYTES): ValueV
   const size = bytes.length
   const start = Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(size, limit))
   const truncated = size > limit ? ({ truncated: true } as const) : {}
-  // A streaming decoder holds back a character that the limit has cut in two.
-  const text = isUtf8(bytes) ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(start, { stream: true }) : undefined
+  // The decoder holds back a character that the limit has cut in two.
+  const text = isUtf8(bytes) ? new StringDecoder().write(start) : undefined
   const isText = text !== undefined && !/[^\P{Cc}\t\n\r]/u.test(text)
   return { size, ...(isText ? { text } : { base64: start.toString('base64') }), ...truncated }
 }
