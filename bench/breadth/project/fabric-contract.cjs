@@ -1,9 +1,13 @@
 const { Contract } = require('fabric-contract-api')
+const { records } = require('./functions.mjs')
 
 class Assets extends Contract {
+  async putMany(ctx, prefix, length) {
+    return String(await records.putMany(ctx.stub, prefix, length))
+  }
+
   async getMany(ctx, prefix, length) {
-    for (let i = 0; i < Number(length); i++) await ctx.stub.getState(`${prefix}${i}`)
-    return length
+    return String(await records.getMany(ctx.stub, prefix, length))
   }
 }
 

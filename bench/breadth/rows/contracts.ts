@@ -89,8 +89,7 @@ function runtime(name: string, deploy: (input: Input) => Deployed | Promise<Depl
         chaincodes: { plain: { module: './plain.mjs', runtime: baseline }, other: chaincode as never },
       })
       const on = async (contract: Contract) => {
-        if (chaincode.module !== './fabric-contract.cjs' || contract === plain)
-          await contract.submit('putMany', 'key', `${input.size}`)
+        await contract.submit('putMany', 'key', `${input.size}`)
         return () => inFlight(20, 4, () => answers(input.size, contract.evaluate('getMany', 'key', `${input.size}`)))
       }
       return [await on(gateway.contract('other')), await on(plain)]
