@@ -149,6 +149,16 @@ describe('a private record', () => {
     expect(await network.channel('main').replay(id)).toMatchObject({ differences: [], gaps: [] })
   })
 
+  it("does not blame another result of its replay on the library's own read of a history", async () => {
+    const id = await write(async (ctx) => {
+      await ctx.tables.prices.get({ item: 'absent' })
+      await ctx.tables.prices.put({ item: 'changed', cents: 7n })
+    })
+    body = async (ctx) => void (await ctx.tables.prices.get({ item: 'absent' }))
+    const { differences, gaps } = await network.channel('main').replay(id)
+    expect([differences.length > 0, gaps]).toEqual([true, [expect.stringContaining('transient data')]])
+  })
+
   it.each([
     ['terms', { item: 'x', cents: 1, salt: 's' }, '{"cents":1,"item":"x","salt":"s"}'],
     ['named', { item: 'x', cents: 1, nonce: 'n' }, '{"cents":1,"item":"x","nonce":"n"}'],

@@ -7,7 +7,7 @@ import { calledEventWrite, type EmittedEvent } from '@heddle/api/internal/model/
 import { invocationEnded } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { CallFrame } from './calls/call-frame.ts'
-import { answerQuestion, type PeerFacts, QUESTION_PREFIX } from './calls/contract-questions.ts'
+import { answerQuestion, type PeerFacts, QUESTION_PREFIX, RECORDED_KEYS } from './calls/contract-questions.ts'
 import { type CallState, IsolatedState } from './calls/isolated-state.ts'
 import { PartyRecords } from './calls/party-records.ts'
 import type { CollectionAccess, CollectionUse } from './collection-access.ts'
@@ -141,8 +141,7 @@ export class InvocationLedger implements LedgerAccess, LimitedLedger {
     const { history, limits, txId, frame, facts } = this.options
     if (key.startsWith(QUESTION_PREFIX)) return answerQuestion(key, { txId, frame, state: this.state, facts })
     checkKey(key, limits)
-    // A typed contract compares its tables with the history of this key, and only ever refuses because of it.
-    if (key !== 'heddle/keys') frame.noteUncheckedRead()
+    if (key !== RECORDED_KEYS) frame.noteUncheckedRead()
     if (history === undefined) throw new ChaincodeError('CHAINCODE_HISTORY_NOT_SUPPORTED', 'key history is disabled on this peer')
     if ((this.cursors?.size ?? 0) >= limits.maxOpenQueries) {
       throw new ChaincodeError('CHAINCODE_TOO_MANY_QUERIES', `more than ${limits.maxOpenQueries} queries are open`)

@@ -11,6 +11,9 @@ import type { CallState } from './isolated-state.ts'
 /** No composite key starts like this, as with the key in which Fabric records a chaincode's initialization. */
 export const QUESTION_PREFIX = '\0\u{10ffff}heddle '
 
+/** A typed contract compares its tables with the history of this key, and only ever refuses because of it. */
+export const RECORDED_KEYS = 'heddle/keys'
+
 export interface Questioner {
   readonly txId: string
   readonly frame: CallFrame

@@ -15,6 +15,7 @@ import {
 } from '@heddle/api/state-db'
 import { show } from '@heddle/chaincode-node/internal/debug/ledger-call'
 import { keyHistory } from '@heddle/core/internal/commit/key-history'
+import { RECORDED_KEYS } from '@heddle/core/internal/endorse/calls/contract-questions'
 import { hashedWriteSets } from '@heddle/core/internal/private-data/block-writes'
 import { isUnavailable } from '@heddle/core/internal/private-data/complete-reads'
 import { findCopy } from '@heddle/core/internal/private-data/copies'
@@ -128,7 +129,8 @@ export class PastState implements StateSnapshot {
 
   history(namespace: string, key: string): AsyncIterable<HistoryEntry> {
     const { ledger } = this
-    this.doubts.add(`the history of a key in ${namespace} as the endorser saw it: it may have grown before the commit`)
+    if (key !== RECORDED_KEYS)
+      this.doubts.add(`the history of a key in ${namespace} as the endorser saw it: it may have grown before the commit`)
     if (ledger.first) this.lacks(`the history of ${show(key)} before block ${ledger.first}`)
     const writes = async (_namespace: string, _key: string, count: number, before = this.height) => {
       const found: Height[] = []
