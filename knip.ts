@@ -31,6 +31,7 @@ export default {
         'charts/heddle/files/rollout.mjs',
         'scripts/{create,nightly,stage-release,*-docs}.ts',
         'scripts/{bundle,image}/main.ts',
+        'scripts/installer/build.ts',
         'test/browser/exiting.fixture.ts',
         'test/system/histories/chaincode.ts',
         'test/system/fabric/{chaincode-server,lots}.ts',
@@ -86,7 +87,7 @@ export default {
       ignoreDependencies: ['buffer'],
     },
     'packages/cli': {
-      entry: ['templates/**/*.ts'],
+      entry: ['src/installer.ts', 'templates/**/*.ts'],
       // The command imports only the types of its optional plugins, and loads them if they are installed.
       ignoreIssues: { 'package.json': ['optionalPeerDependencies'] },
     },

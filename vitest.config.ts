@@ -81,7 +81,7 @@ const onTheBuild = (
 })
 
 /** Vitest starts the largest files first. These are small but take minutes, so the other cores would end up waiting for them. */
-const longTests = /\/(?:(?:tutorials|packages|couchdb|postgres|hostile-member|operator)\.system|site\.browser)\.test\.ts$/
+const longTests = /\/(?:(?:tutorials|packages|install|couchdb|postgres|hostile-member|operator)\.system|site\.browser)\.test\.ts$/
 
 class LongTestsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

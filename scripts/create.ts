@@ -1,49 +1,27 @@
 // `npm run create -- FOLDER`: writes the starter project with an archive of every package, and installs it. run.mjs has checked the
 // folder and built the packages. It adds `--with-node` if the user's own Node is too old for the project.
-import { execFile } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import process from 'node:process'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { starterFiles } from '../packages/cli/src/init/starter.ts'
 import { quoted } from '../packages/cli/src/output.ts'
-import { PACKAGES } from '../packages/cli/src/packages/catalog.ts'
-import { jsonText } from '../packages/cli/src/packages/manifest.ts'
+import { jsonText, readManifest } from '../packages/cli/src/packages/manifest.ts'
+import { VENDOR } from '../packages/cli/src/packages/specifiers.ts'
 import { writeFiles } from '../packages/cli/src/plugin/package-files.ts'
+import { log, npm, packArchives } from './npm.ts'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
 const folder = process.argv[2]!
 const withNode = process.argv.includes('--with-node')
-const ARCHIVES = 'vendor'
 
 const ABOUT_ARCHIVES = `
-Heddle's packages are installed from their archives in \`${ARCHIVES}/\`, so commit that folder. \`heddle add\` takes further packages from there too.
+Heddle's packages are installed from their archives in \`${VENDOR}/\`, so commit that folder. \`heddle add\` takes further packages from there too.
 
-To update Heddle, create another project from a newer clone. Replace \`${ARCHIVES}/\` with that project's, change the version
-in the archives' names in package.json and pnpm-workspace.yaml, delete node_modules and package-lock.json, and run \`npm install\`.
-With the old lockfile, npm would install the old code from its cache.
+To upgrade Heddle, run \`npx --allow-git=root GIT_URL upgrade\` with the URL of Heddle's repository, and commit what it changes.
 `
-
-const log = (line: string) => process.stderr.write(`heddle: ${line}\n`)
 
 function fail(line: string): never {
   log(line)
   process.exit(1)
-}
-
-/** Runs npm as one step with progress lines. */
-async function npm(step: string, cwd: string, ...args: string[]): Promise<void> {
-  log(step)
-  const started = Date.now()
-  const timer = setInterval(() => log(`still ${step} (${Math.round((Date.now() - started) / 1000)} s)`), 20_000)
-  const script = process.env.npm_execpath
-  const [program, ...first] = script === undefined ? ['npm'] : [process.execPath, script]
-  try {
-    await promisify(execFile)(program!, [...first, ...args, '--loglevel=error'], { cwd })
-  } finally {
-    clearInterval(timer)
-  }
 }
 
 /** Packs every package into the project. If that fails, it leaves nothing behind. */
@@ -51,21 +29,20 @@ async function pack(destination: string): Promise<void> {
   let created: string | undefined
   try {
     created = mkdirSync(destination, { recursive: true })
-    const workspaces = Object.keys(PACKAGES).map((name) => `--workspace=${name}`)
-    await npm('packing the packages', root, 'pack', ...workspaces, '--pack-destination', destination)
+    await packArchives(destination)
   } catch (error) {
     if (created !== undefined) rmSync(created, { recursive: true })
     fail(`${(error as Error).message}\ncannot write the packages to ${destination}; remove the cause or name another folder`)
   }
 }
 
-const archives = join(folder, ARCHIVES)
+const archives = join(folder, VENDOR)
 await pack(archives)
 const files = await starterFiles(folder, { kind: 'archives', folder: archives, owner: folder })
 files['README.md'] += ABOUT_ARCHIVES
 if (withNode) {
   // npm puts the Node of these packages first on the path of a script, and the heddle command finds it by itself.
-  const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  const { optionalDependencies } = readManifest(join(import.meta.dirname, 'node'))
   files['package.json'] = jsonText({ ...JSON.parse(files['package.json']!), optionalDependencies })
   log(`your Node is too old for Heddle, so the project installs Node ${process.versions.node} for its scripts`)
 }

@@ -4,7 +4,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { basename, delimiter, dirname, join, resolve } from 'node:path'
+import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 
@@ -53,7 +53,7 @@ Builds the documentation site into docs/dist. The build fails if a link is broke
 /**
  * The tasks. Each lists the programs that it runs in order, as [file, arguments, options], and whether it needs the build, or only
  * that of the packages. `check` examines the arguments before anything is installed. `tools` is a folder with its own lockfile, which only
- * that task installs.
+ * that task installs. `advice` is the last line of a failure.
  */
 const tasks = {
   build: { about: 'compile every package', steps: () => [] },
@@ -66,6 +66,22 @@ const tasks = {
       const options = isSupportedNode(process.env.npm_node_execpath ?? process.execPath) ? [] : ['--with-node']
       return [['scripts/create.ts', [resolve(userFolder, args[0]), ...options]]]
     },
+  },
+  prepare: {
+    about: 'build the package that installs Heddle into a project; npm runs this for `npm pack` and `npm install GIT_URL`',
+    check() {
+      // npm also runs this script after every installation in a clone. Only when it packs a folder does it give that folder's path.
+      if (!isAbsolute(process.env.npm_package_resolved ?? '')) process.exit(0)
+      // The npm commands that this task runs must not inherit these.
+      for (const name of ['npm_package_resolved', 'npm_config_dry_run']) delete process.env[name]
+    },
+    // npm installs the dependencies of a Git repository itself.
+    install: process.env.npm_command === 'pack',
+    build: 'packages',
+    advice:
+      'Heddle could not be built. Remove the cause above and try again, or choose another commit or tag with GIT_URL#REF. ' +
+      'To investigate, run `npm pack` in a clone of Heddle.',
+    steps: () => [['scripts/installer/build.ts', []]],
   },
   start: {
     about: 'run the letter of credit',
@@ -193,7 +209,8 @@ if (task === undefined || !(task in tasks)) {
   )
 }
 tasks[task].check?.()
-await install('.')
+if (tasks[task].advice !== undefined) process.on('exit', (status) => status === 0 || log(tasks[task].advice))
+if (tasks[task].install !== false) await install('.')
 if (tasks[task].tools !== undefined) await install(tasks[task].tools)
 const node = chooseNode()
 if (tasks[task].build !== false) build(tasks[task].build)

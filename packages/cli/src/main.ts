@@ -3,7 +3,7 @@ import module from 'node:module'
 import process from 'node:process'
 import { exitSoon, watchPipes } from './exit.ts'
 import { setUpProcess } from './network/engine.ts'
-import { installedNode, isSupportedVersion, reexecute } from './node-version.ts'
+import { installedNode, isSupportedVersion, reexecute, UNSUPPORTED_NODE } from './node-version.ts'
 import { terminal } from './output.ts'
 
 if (isSupportedVersion(process.versions.node)) {
@@ -30,7 +30,7 @@ if (isSupportedVersion(process.versions.node)) {
 } else {
   const node = installedNode()
   if (node === undefined) {
-    terminal.log(`this is Node ${process.versions.node}: install Node 22.22 or later, or 24.6 or later`)
+    terminal.log(UNSUPPORTED_NODE)
     process.exitCode = 1
   } else process.exitCode = await reexecute(node, process.argv.slice(1))
 }

@@ -4,6 +4,8 @@ import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 
+export const UNSUPPORTED_NODE: string = `this is Node ${process.versions.node}: install Node 22.22 or later, or 24.6 or later`
+
 /** Returns whether a Node version satisfies this package's `engines`. */
 export function isSupportedVersion(version: string): boolean {
   const [major = 0, minor = 0] = version.split('.').map(Number)

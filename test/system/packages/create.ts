@@ -6,10 +6,9 @@ import { pnpm } from '../support/install.ts'
 import { once } from '../support/once.ts'
 import { isFull } from '../support/settings.ts'
 import { expectSmallInstallation, LIST, SCRIPT_WARNING } from './starter.ts'
-import { type Installed, PACKAGES, shell, type Workspace } from './workspace.ts'
+import { COMMIT, type Installed, PACKAGES, shell, type Workspace } from './workspace.ts'
 
 const CREATE = `npm --prefix '${root}' run -s create --`
-const COMMIT = 'git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm start'
 
 /** Tests `npm run create` and `heddle add`. The other tests share the resulting project, so the packages are packed and installed once. */
 export function createTests(workspace: Workspace): Installed {

@@ -11,6 +11,9 @@ import { keepsFolders } from '../support/settings.ts'
 /** It only catches hangs: a command usually takes seconds. */
 const COMMAND_TIMEOUT_MS = 600_000
 
+/** Commits the files of the working directory, in a new repository if it has none. */
+export const COMMIT = 'git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm change'
+
 export interface Package {
   readonly name: string
   /** The source folder, relative to the repository. */

@@ -80,6 +80,11 @@ export function verdaccio(): string {
   return join(npmPackage('verdaccio', '6.10.4'), 'bin/verdaccio')
 }
 
+/** Returns the folder with the commands `npm` and `npx` of npm 12. */
+export function npm12(): string {
+  return join(npmPackage('npm', '12.2.3'), '../.bin')
+}
+
 /** Returns the path of pnpm. The package `pnpm` needs an install script to select this program. */
 export function pnpm(): string {
   return join(npmPackage(`@pnpm/exe.${process.platform}-${process.arch}`, '12.31.0'), 'pnpm')

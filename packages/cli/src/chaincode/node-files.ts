@@ -107,7 +107,7 @@ async function developmentTools(folder: string): Promise<Set<string>> {
   const record = join(folder, 'node_modules', '.package-lock.json')
   if (!existsSync(record)) return new Set()
   const { packages = {} } = JSON.parse(await readFile(record, 'utf8')) as { packages?: Record<string, InstalledPackage> }
-  // `npm run create` also keeps the archives of the packages that it has not installed.
+  // A project also keeps the archives of the packages that it has not installed.
   const paths = new Set(Object.keys(PACKAGES).map((name) => `vendor/${archiveName(name)}`))
   for (const [path, { dev, resolved, bin }] of Object.entries(packages)) {
     if (dev !== true && bin?.node === undefined) continue

@@ -1,10 +1,15 @@
 import type { Command } from 'commander'
+import type { add } from '../actions/add.ts'
 import { type Output, table } from '../output.ts'
 import { PACKAGES, shortName } from '../packages/catalog.ts'
 import { example } from './options.ts'
 
-/** `heddle add NAME...` */
-export function addCommand(program: Command, output: Output): void {
+/** `heddle add NAME...`. The installer has the same command with an action of its own. */
+export function addCommand(
+  program: Command,
+  output: Output,
+  action: typeof add = async (...args) => (await import('../actions/add.ts')).add(...args),
+): void {
   const list = table(Object.entries(PACKAGES).map(([name, purpose]) => ['', shortName(name), purpose]))
   program
     .command('add')
@@ -12,7 +17,5 @@ export function addCommand(program: Command, output: Output): void {
     .argument('<names...>', 'package names without @heddle/')
     .option('--json', 'print one JSON object')
     .addHelpText('after', `\nPackages:\n${list}${example('heddle add explorer', 'heddle add consensus-kafka statedb-postgres')}`)
-    .action(async (names: string[], { json }: { json?: true }) =>
-      (await import('../actions/add.ts')).add(names, '.', json === true, output),
-    )
+    .action((names: string[], { json }: { json?: true }) => action(names, '.', json === true, output))
 }

@@ -29,5 +29,8 @@ export const PACKAGES: Readonly<Record<string, string>> = {
   '@heddle/transport-tcp': 'connections between nodes in separate processes',
 }
 
+/** The name of the repository's root package, which is what `npm install GIT_URL` installs. */
+export const INSTALLER = 'heddle'
+
 /** Returns the name by which `heddle add` knows a package. */
 export const shortName = (name: string): string => name.replace(/^@heddle\//, '')

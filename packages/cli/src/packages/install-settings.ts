@@ -19,7 +19,7 @@ const NEEDLESS_SCRIPTS: Readonly<Record<string, readonly string[]>> = {
 }
 
 // npm asks the registry in advance even for a package that an archive will provide. It would retry any valid URL for minutes.
-const NPMRC = `# Heddle's packages come from archives. This is not a URL, so npm never asks a registry for one of the same name.
+export const NPMRC = `# Heddle's packages come from archives. This is not a URL, so npm never asks a registry for one of the same name.
 @heddle:registry=none-use-npx-heddle-add
 `
 

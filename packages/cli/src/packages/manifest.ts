@@ -25,8 +25,8 @@ export interface Manifest {
 export const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
 
 /** @throws CommandError COMMAND_BAD_ARGUMENT if the file is not JSON */
-export function readManifest(folder: string): Manifest {
-  const path = join(folder, 'package.json')
+export function readManifest(folder: string, file = 'package.json'): Manifest {
+  const path = join(folder, file)
   const bytes = readFileSync(path)
   try {
     return { ...JSON.parse(decodeText(bytes)) }

@@ -14,6 +14,9 @@ export type PackageSource =
   /** `owner` is the project that installed this command from the archives. */
   | { readonly kind: 'archives'; readonly folder: string; readonly owner: string }
 
+/** The folder in which a project keeps an archive of every package. */
+export const VENDOR = 'vendor'
+
 export const archiveName = (name: string): string => `heddle-${shortName(name)}-${CLI_MANIFEST.version}.tgz`
 
 const isInside = (path: string, folder: string): boolean => `${resolve(path)}${sep}`.startsWith(`${folder}${sep}`)
@@ -54,12 +57,12 @@ export async function heddlePackages(
 }
 
 /** Adds the packages of Heddle that these need, directly or not. */
-async function withDependencies(names: readonly string[], archives: string): Promise<string[]> {
+export async function withDependencies(names: readonly string[], archives: string): Promise<string[]> {
   const all = new Set(names)
   for (const name of all) {
     const path = join(archives, archiveName(name))
     const { dependencies, peerDependencies, peerDependenciesMeta } = await manifestIn(path).catch((cause: unknown) => {
-      const message = `${path} is missing or damaged; restore it, or copy it from a new project that \`npm run create\` has made`
+      const message = `${path} is missing or damaged; restore it, or run \`npx GIT_URL upgrade\` with the URL of Heddle's repository`
       throw new CommandError('COMMAND_INSTALL_FAILED', message, { path }, { cause })
     })
     for (const each of Object.keys({ ...dependencies, ...peerDependencies }))
