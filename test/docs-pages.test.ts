@@ -90,6 +90,8 @@ it('every error code in the docs exists', () => {
     'CHAINCODE_AS_A_SERVICE_BUILDER_CONFIG',
     'CORE_PEER_LOCALMSPID',
     'ERR_ACCESS_DENIED',
+    // The placeholder for the address of this repository.
+    'GIT_URL',
   ])
   const named = ['README.md', ...docs.filter((path) => path !== 'docs/errors.md')].flatMap((page) =>
     [...read(page).matchAll(/`([A-Z]+_[A-Z_]+)`/g)].map(([, code]) => code!),

@@ -25,7 +25,12 @@ it('every file that ships is reached from an entry or a program, without a test'
     for (const [, path] of file.code.matchAll(/'(\.\/[a-z0-9/-]+\.ts)'/g)) visit(resolveImport(file, path!))
   }
   for (const entry of packages.flatMap(({ entries }) => [...entries.values()])) visit(entry)
-  for (const program of ['cli/src/main.ts', 'chaincode-sandbox/src/guest/main.ts', 'testkit/src/simulator/diagram/viewer.ts'])
+  for (const program of [
+    'cli/src/main.ts',
+    'cli/src/installer.ts',
+    'chaincode-sandbox/src/guest/main.ts',
+    'testkit/src/simulator/diagram/viewer.ts',
+  ])
     visit(byPath.get(`packages/${program}`))
   expect(shipped.filter((file) => !reached.has(file)).map(({ path }) => path)).toEqual([])
 })

@@ -102,6 +102,14 @@ it('installs from a packed package, and a clone of the project can add more', as
   expect(await shell(await cloneOf(project), script)).toBe('blue\n')
 })
 
+it('installs into a member of an npm workspace', async () => {
+  const top = workspace.project('monorepo', { 'package.json': JSON.stringify({ workspaces: ['app'] }) })
+  const member = workspace.project('monorepo/app', { 'package.json': PROJECT['package.json'], 'main.js': PROJECT['main.js'] })
+  await shell(member, `npm install '${await packed()}' && npx heddle add sdk client`)
+  expect(read(top, '.npmrc')).toContain('@heddle:registry')
+  await shell(top, 'npm install && node_modules/.bin/heddle dev --help && node app/main.js')
+})
+
 it('upgrades a starter of the last release in one step', async () => {
   const parent = workspace.project('old')
   await shell(parent, `npm --prefix '${builtRelease()}' run -s create -- starter`)

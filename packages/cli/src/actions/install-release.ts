@@ -37,6 +37,8 @@ export async function installRelease(given: readonly string[], folder: string, j
   if (existsSync(join(root, LOCKFILE))) edits.push(unlockPackages(root))
   else if (packageManagerOf(project).name === 'npm') rmSync(join(root, 'node_modules/@heddle'), { recursive: true, force: true })
   install(project, withoutInstaller(withPackages(manifest, packages)), names, output, edits)
+  // In a workspace, npm would remove the installer only later, and the link to the full command with it.
+  rmSync(join(root, 'node_modules', INSTALLER), { recursive: true, force: true })
   if (json) output.json({ project, packages: names, version: CLI_MANIFEST.version })
   else
     output.print(
