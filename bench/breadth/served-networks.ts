@@ -45,7 +45,7 @@ export function heddleNetwork({ shared, checkout, project }: Input) {
           export default defineChaincode(records)`,
         config: {
           channels: { main: { batch: { maxMessageCount: BLOCK_SIZE } } },
-          chaincodes: { kv: { module: './chaincode.mjs', version: '1', endorsement: EITHER, collections, runtime: 'process' } },
+          chaincodes: { kv: { module: './chaincode.mjs', version: '1', endorsement: EITHER, collections } },
           peerServices: { rest: { use: '@heddle/rest', peers: ['peer0.org1'], options: { port, anonymous: administrator } } },
           limits: { scrubPercent: 0 },
         },

@@ -11,12 +11,12 @@ const Asset = z.object({
 const indexes = { byOwner: { fields: ['owner'] }, byStatus: { fields: ['status'] }, byCents: { fields: ['cents'] } }
 const [Assets, Ids, returns] = [z.array(Asset), z.array(z.string()), z.int()]
 
-async function each(items, run) {
+export async function each(items, run) {
   for (const item of items) await run(item)
   return items.length
 }
 
-const typed = defineContract({
+export default defineContract({
   name: 'typed',
   tables: { assets: { key: ['id'], value: Asset, indexes }, secrets: { key: ['id'], value: Asset, collection: 'shared' } },
   counters: ['views'],
@@ -40,14 +40,5 @@ const typed = defineContract({
       returns,
       run: (ctx, length) => each([...Array(length).keys()], (i) => ctx.counters.views.add(1, `${i}`)),
     },
-  },
-})
-export default typed
-
-export const caller = defineContract({
-  name: 'caller',
-  uses: { typed },
-  functions: {
-    call: { readOnly: true, args: Ids, returns, run: (ctx, ids) => each(ids, (id) => ctx.contracts.typed.read([id])) },
   },
 })

@@ -11,9 +11,9 @@ import { answers, type Input, inFlight, type Row, textOf } from '../row.ts'
 
 const collections = [{ name: 'shared', policy: "OR('Org1MSP.member')", requiredPeerCount: 0, maxPeerCount: 0 }]
 
-function contracts(input: Input, chaincodeRuntime: string) {
-  const typed = { module: './typed.mjs', collections }
-  const chaincodes = { plain: { module: './plain.mjs', collections }, typed, caller: { module: './typed.mjs', export: 'caller' } }
+function contracts(input: Input, chaincodeRuntime: string, other = 'typed') {
+  const names = ['plain', 'typed', other]
+  const chaincodes = Object.fromEntries(names.map((name) => [name, { module: `./${name}.mjs`, collections }]))
   return localNetwork(input, { chaincodeRuntime, chaincodes })
 }
 
@@ -38,7 +38,7 @@ function typed(name: string, runtime: string, sizes: Row['sizes'], call: Call, c
     baseline: 'the stub',
     sizes,
     async prepare(input) {
-      const { gateway, plain } = await contracts(input, runtime)
+      const { gateway, plain } = await contracts(input, runtime, callee)
       const assets = assetsOf(input.random, input.size)
       for (let from = 0; from < assets.length; from += 50)
         for (const each of [plain, gateway.contract('typed')])
